@@ -10,9 +10,13 @@
 //! | 1 | |
 //! | 2 | steps have keys; sends to a service keep their order; daemons outlive their failures; what waits when a run ends begins the next; an instance can be restarted; a replica that comes back to a shard has a number of its own; bodies may be stored compactly; a request that is repeated may have its properties in another order; a parent that watches hears the value of a failure; children may write into its output; running instances can take another program |
 //! | 3 | a shard counts its instances by what they do; history says when a step was taken, so that several shards can be seen at one moment; limits, and the programs of names, are kept with the time since when they hold; the text of a failure is kept up to 1 MiB; a worker hears when its service wants to be asked again; branches that are given up undo what their sagas did; a reply that comes too late ends no row of failures; a worker takes a question that a call repeats once; a message begins one run; a worker that begins anew after failures ends their row by a minute of work; a call hears that its worker gives no reply |
+//! | 4 | see "Semantics version 4" in `CHANGELOG.md` |
 
 /// The newest version that this program runs.
-pub const LATEST: u32 = THIRD;
+pub const LATEST: u32 = FOURTH;
+
+/// The fourth version.
+pub const FOURTH: u32 = 4;
 
 /// The third version, for code that does what came with it.
 pub const THIRD: u32 = 3;
