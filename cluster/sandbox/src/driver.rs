@@ -100,7 +100,7 @@ impl<O: Outside> Sandbox<O> {
             log: Log::default(),
         };
         sandbox.enter(vec![
-            Command::Follow(vm::semantics::LATEST),
+            Command::Follow(sandbox.settings.semantics),
             Command::Configure(Box::new(limits)),
         ])?;
         Ok(sandbox)

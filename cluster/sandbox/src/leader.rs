@@ -4,10 +4,10 @@
 //! chance from the seed; a service that says nothing is asked again when a cluster would ask it.
 //! Leaves to others: what is logged (nothing is: a sandbox lives once).
 
-use cluster::command::{Command, Deliver, DoorHeader, DoorSequence, KillRequest};
+use cluster::command::{Command, Deliver};
 use cluster::dispatch::{Heard, Word};
 use cluster::{Action, Entry, EntryStamp, Outcome, Parcel, ShardError};
-use transport::{Address, DoorOrigin, HybridTime, Incarnation, MessageId, NodeId, ShardId, Stamp};
+use transport::{DoorOrigin, HybridTime, Incarnation, MessageId, NodeId, ShardId, Stamp};
 
 use crate::driver::SHARD;
 use crate::{Outside, Sandbox, SandboxError};
@@ -47,12 +47,13 @@ impl<O: Outside> Sandbox<O> {
         Ok(applied.outcomes)
     }
 
-    fn carry_out(&mut self, action: Action) {
+    pub(crate) fn carry_out(&mut self, action: Action) {
         match action {
             Action::Timer { at_ms } => self.timer_ms = Some(at_ms),
             Action::Continue => self.goes_on = true,
             Action::Ask(request) => {
                 self.silent.remove(&request.stamp.id);
+                self.outside.dispatched(&request);
                 self.asks.push_back(request);
             }
             Action::Forget(request) => {
@@ -142,34 +143,6 @@ impl<O: Outside> Sandbox<O> {
             sequence: self.given,
         });
         Stamp::root(id, HybridTime::new(self.shard_ms(), 0), None)
-    }
-
-    /// Ends a running instance, as a client does; `undoes`: after its sagas have undone what they did.
-    pub(crate) fn stop(&mut self, target: &Address, undoes: bool) -> Result<(), SandboxError> {
-        let origin = DoorSequence {
-            node: NodeId(2),
-            incarnation: Incarnation(1),
-            sequence: self.index + 1,
-        };
-        let id = MessageId::root(&DoorOrigin {
-            cluster: SHARD.cluster,
-            node: origin.node,
-            node_incarnation: origin.incarnation,
-            sequence: origin.sequence,
-        });
-        let request = KillRequest {
-            door: DoorHeader {
-                origin,
-                stamp: Stamp::root(id, HybridTime::new(self.shard_ms(), 0), None),
-                idempotency: None,
-            },
-            target: target.clone(),
-        };
-        self.enter(vec![match undoes {
-            true => Command::Cancel(request),
-            false => Command::Kill(request),
-        }])?;
-        self.settle()
     }
 
     /// Brings what has the last stamp into the shard.

@@ -39,6 +39,7 @@ mod driver;
 mod end;
 mod event;
 mod leader;
+mod operator;
 mod outside;
 pub mod recording;
 mod report;

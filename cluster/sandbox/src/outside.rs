@@ -11,6 +11,10 @@ pub trait Outside {
     /// What a service says to a request at once. None: nothing, as long as nobody calls [`crate::Sandbox::hear`].
     fn ask(&mut self, request: &Dispatch) -> Option<Word>;
 
+    /// The shard has handed a request to its leader, which may send it from now on. [`Outside::ask`] follows unless the
+    /// request is withdrawn first.
+    fn dispatched(&mut self, _request: &Dispatch) {}
+
     /// Nobody waits for the request of this message any more.
     fn forget(&mut self, _request: MessageId) {}
 }

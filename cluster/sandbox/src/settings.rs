@@ -20,6 +20,8 @@ pub struct Settings {
     pub chain_hops: u32,
     /// How many turns may follow from one input or at one moment.
     pub turns_max: u64,
+    /// The version of [`vm::semantics`] that the shard follows.
+    pub semantics: u32,
 }
 
 impl Default for Settings {
@@ -31,6 +33,7 @@ impl Default for Settings {
             limits: Limits::default(),
             chain_hops: 100_000,
             turns_max: 1_000_000,
+            semantics: vm::semantics::LATEST,
         }
     }
 }

@@ -1,0 +1,108 @@
+//! Operator actions and leader changes in the sandbox. Each applies the command that a gateway would propose, and then
+//! runs everything that follows at the same moment.
+
+use cluster::ProgramId;
+use cluster::Shard;
+use cluster::command::{Command, DoorHeader, DoorSequence, KillRequest, Migrate, RestartRequest};
+use cluster::outcome::{Migrated, Outcome};
+use transport::{Address, DoorOrigin, HybridTime, Incarnation, MessageId, NodeId, Stamp};
+use vm::Program;
+use vm::migration::Plan;
+
+use crate::driver::SHARD;
+use crate::{Outside, Sandbox, SandboxError};
+
+impl<O: Outside> Sandbox<O> {
+    /// Cancels a running instance if `undoes`, and kills it otherwise.
+    ///
+    /// # Errors
+    /// The instance does not run.
+    pub fn stop(&mut self, target: &Address, undoes: bool) -> Result<(), SandboxError> {
+        let request = KillRequest {
+            door: self.header(),
+            target: target.clone(),
+        };
+        self.enter(vec![match undoes {
+            true => Command::Cancel(request),
+            false => Command::Kill(request),
+        }])?;
+        self.settle()
+    }
+
+    /// Starts a new run of an instance with the state of the last one.
+    ///
+    /// # Errors
+    /// The instance does not exist or has completed.
+    pub fn restart(&mut self, target: &Address) -> Result<(), SandboxError> {
+        let request = RestartRequest {
+            door: self.header(),
+            target: target.clone(),
+        };
+        self.enter(vec![Command::Restart(request)])?;
+        self.settle()
+    }
+
+    /// Migrates the instances of `name` that run `old` to the deployed program of the plan. Returns how many moved.
+    ///
+    /// # Errors
+    /// The new program is not deployed.
+    pub fn migrate(
+        &mut self,
+        name: &Address,
+        old: &Program,
+        plan: &Plan,
+    ) -> Result<u64, SandboxError> {
+        let (mut total, mut after) = (0, None);
+        loop {
+            let outcomes = self.enter(vec![Command::Migrate(Migrate {
+                name: name.without_key(),
+                to: ProgramId(plan.to().0),
+                plans: vec![(ProgramId(old.hash().0), plan.encode().into())],
+                after: after.take(),
+            })])?;
+            if let Some(Outcome::Migrated(Migrated { moved, next })) = outcomes.into_iter().next() {
+                (total, after) = (total + moved, next);
+            }
+            if after.is_none() {
+                return self.settle().map(|()| total);
+            }
+        }
+    }
+
+    /// Replaces the leader by a replica that knows only the stored state. Open requests are sent again.
+    ///
+    /// # Errors
+    /// The store's.
+    pub fn fail_over(mut self) -> Result<Sandbox<O>, SandboxError> {
+        self.shard = Shard::open(SHARD, self.shard.into_store())?;
+        self.shard.observe(true);
+        self.shard.keep_events();
+        self.asks.clear();
+        self.silent.clear();
+        self.timer_ms = None;
+        for action in self.shard.rebuild_actions()? {
+            self.carry_out(action);
+        }
+        self.settle()?;
+        Ok(self)
+    }
+
+    fn header(&self) -> DoorHeader {
+        let origin = DoorSequence {
+            node: NodeId(2),
+            incarnation: Incarnation(1),
+            sequence: self.index + 1,
+        };
+        let id = MessageId::root(&DoorOrigin {
+            cluster: SHARD.cluster,
+            node: origin.node,
+            node_incarnation: origin.incarnation,
+            sequence: origin.sequence,
+        });
+        DoorHeader {
+            origin,
+            stamp: Stamp::root(id, HybridTime::new(self.shard_ms(), 0), None),
+            idempotency: None,
+        }
+    }
+}

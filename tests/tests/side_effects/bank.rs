@@ -1,0 +1,59 @@
+//! The mock service. Like a payment provider, it performs a request once for each idempotency key.
+
+use std::collections::BTreeSet;
+
+use cluster::dispatch::{Dispatch, ServiceError, Word};
+use cluster::message::Body;
+use sandbox::Outside;
+use tests::random::Random;
+use transport::MessageId;
+use vm::{Data, StepKey};
+
+pub(crate) struct Bank {
+    random: Random,
+    /// The ledger: the keys of the requests that were performed.
+    pub performed: BTreeSet<StepKey>,
+    /// Answers that have not been delivered.
+    pub answers: Vec<(MessageId, Word)>,
+    /// Requests that the shard has dispatched for the first time, until the harness takes them.
+    pub first_dispatches: Vec<Dispatch>,
+    dispatched: BTreeSet<MessageId>,
+}
+
+impl Bank {
+    pub(crate) fn new(seed: u64) -> Bank {
+        Bank {
+            random: Random::new(!seed),
+            performed: BTreeSet::new(),
+            answers: Vec::new(),
+            first_dispatches: Vec::new(),
+            dispatched: BTreeSet::new(),
+        }
+    }
+}
+
+impl Outside for Bank {
+    fn dispatched(&mut self, request: &Dispatch) {
+        if self.dispatched.insert(request.stamp.id) {
+            self.first_dispatches.push(request.clone());
+        }
+    }
+
+    fn ask(&mut self, request: &Dispatch) -> Option<Word> {
+        let may_refuse = request.call.is_some() && !self.performed.contains(&request.key);
+        let answer = match self.random.below(12) {
+            0 if may_refuse => Word::Error(ServiceError::new("E-service-error", "declined", false)),
+            1 if may_refuse => Word::Error(ServiceError::new("E-service-error", "busy", true)),
+            _ => {
+                self.performed.insert(request.key);
+                Word::Answer(request.call.map(|_| Body::from_data(Data::Boolean(true))))
+            }
+        };
+        self.answers.push((request.stamp.id, answer));
+        None
+    }
+
+    fn forget(&mut self, request: MessageId) {
+        self.answers.retain(|(id, _)| *id != request);
+    }
+}

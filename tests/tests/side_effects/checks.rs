@@ -1,0 +1,191 @@
+//! The guarantees, checked against the trace of a case and the ledger of its service.
+
+use std::collections::BTreeSet;
+
+use vm::StepKey;
+
+use crate::script::{Block, Id, Location};
+use crate::trace::{Action, Entry, Trace, Violation, Violations};
+
+pub(crate) fn check(trace: &Trace, found: &mut Violations) {
+    let mut seen = BTreeSet::new();
+    for (at, entry) in trace.entries.iter().enumerate() {
+        let violation = match &entry.action {
+            Action::Do(step, key) if trace.performed.contains(key) => {
+                let is_first = seen.insert(*key);
+                repeats(trace, at, *step, *key).or_else(|| {
+                    let is_open = is_first && !trace.unfinished.contains(&entry.run.0);
+                    (is_open && is_left_undone(trace, at, *step)).then_some(Violation::NotUndone)
+                })
+            }
+            Action::Undo(step, _) => {
+                is_undone_twice(trace, entry, *step).then_some(Violation::UndoneTwice)
+            }
+            Action::Spawn(..) => is_overtaken(trace, at).then_some(Violation::ParentOvertook),
+            _ => None,
+        };
+        found.extend(violation.map(|violation| (violation, format!("entry {at}: {entry:?}"))));
+    }
+    skipped_steps(trace, found);
+    for instance in &trace.unfinished {
+        found.push((Violation::Stuck, instance.to_string()));
+    }
+}
+
+/// Compares a performed step with the next request for the same step.
+fn repeats(trace: &Trace, at: usize, step: Id, key: StepKey) -> Option<Violation> {
+    let first = &trace.entries[at];
+    let location = trace.location(first.version, step)?;
+    let (mut is_undone, mut is_new_step) = (false, location.follows_retried_wait);
+    for later in trace.after(at) {
+        let is_same = |other: Id| other == step && later.items == first.items;
+        match later.action {
+            Action::Undo(other, _) => {
+                is_undone |= is_same(other);
+                // A saga that is repeated after its undos is a new transaction.
+                let undone = trace.location(later.version, other)?;
+                let now = trace.location(later.version, step).unwrap_or(location);
+                is_new_step |= undone.sagas().next_back().is_some_and(|saga| {
+                    let loops = undone.loops_around(saga);
+                    location.sagas().chain(now.sagas()).any(|own| own == saga)
+                        && first.items.get(..loops) == later.items.get(..loops)
+                });
+            }
+            Action::Do(other, again) if is_same(other) && again == key => {
+                return is_undone.then_some(Violation::KeyReusedAfterUndo);
+            }
+            Action::Do(other, again) if is_same(other) && trace.performed.contains(&again) => {
+                is_new_step |= trace.location(later.version, step)?.follows_retried_wait;
+                return (!is_new_step && !is_undone).then_some(Violation::TwoKeys);
+            }
+            _ => {}
+        }
+    }
+    None
+}
+
+fn is_undone_twice(trace: &Trace, undo: &Entry, step: Id) -> bool {
+    let (mut done, mut undone) = (BTreeSet::new(), BTreeSet::new());
+    let same = trace.entries.iter();
+    for entry in same.filter(|entry| entry.run == undo.run && entry.items == undo.items) {
+        match entry.action {
+            Action::Do(other, key) if other == step => done.insert(key),
+            Action::Undo(other, key) if other == step => undone.insert(key),
+            _ => false,
+        };
+    }
+    // A run that waited for a call which an edit has replaced takes the reply for that of the new call.
+    !done.is_empty()
+        && undone.intersection(&trace.performed).count()
+            > done.intersection(&trace.performed).count()
+}
+
+/// Whether a performed step has an undo, and was neither committed, nor undone, nor reported.
+fn is_left_undone(trace: &Trace, at: usize, step: Id) -> bool {
+    let done = &trace.entries[at];
+    let Some(location) = trace.location(done.version, step) else {
+        return false;
+    };
+    let Some(saga) = location.sagas().next_back() else {
+        return false;
+    };
+    let mut has_undo = location.has_undo;
+    for later in trace.after(at) {
+        match later.action {
+            Action::Commit(other) if other == saga && done.items.starts_with(&later.items) => {
+                return false;
+            }
+            Action::Undo(other, key)
+                if other == step && later.items == done.items && trace.performed.contains(&key) =>
+            {
+                return false;
+            }
+            // The undos of the new version apply to a saga that is open.
+            Action::Move(line) => {
+                let now = trace
+                    .location(later.version, step)
+                    .filter(|now| now.has_undo);
+                let lines = trace.versions[later.version].sagas.get(&saga);
+                let is_single =
+                    |now: &Location| now.blocks.iter().all(|(_, kind)| *kind == Block::Saga);
+                has_undo = now.is_some_and(|now| {
+                    has_undo
+                        || is_single(now)
+                            && lines.is_some_and(|(_, last)| (now.line..*last).contains(&line))
+                });
+            }
+            _ => {}
+        }
+    }
+    let notes = trace.notes.get(&done.run.0).into_iter().flatten();
+    let mut reports = notes.flat_map(|note| {
+        note.split([' ', ','])
+            .map(|word| word.trim_end_matches(':'))
+    });
+    let lines: Vec<String> = (0..trace.versions.len())
+        .filter_map(|version| {
+            Some(format!(
+                "v{version}.js:{}",
+                trace.location(version, step)?.line
+            ))
+        })
+        .collect();
+    has_undo && !reports.any(|word| lines.iter().any(|line| line == word))
+}
+
+/// Whether a parent did something that follows a `spawn` before the child had sent its last undo.
+fn is_overtaken(trace: &Trace, at: usize) -> bool {
+    let spawn = &trace.entries[at];
+    let Action::Spawn(id, child) = &spawn.action else {
+        return false;
+    };
+    let is_undo = |entry: &Entry| entry.run.0 == *child && matches!(entry.action, Action::Undo(..));
+    let Some(last_undo) = trace.entries.iter().rposition(is_undo) else {
+        return false;
+    };
+    let parent = trace.entries[at + 1..last_undo]
+        .iter()
+        .filter(|entry| entry.run == spawn.run);
+    parent
+        .take_while(|entry| entry.action != Action::Kill)
+        .any(|entry| {
+            let text = &trace.versions[entry.version];
+            let other = match &entry.action {
+                Action::Do(step, _) | Action::Undo(step, _) => text.steps.get(step),
+                Action::Spawn(other, _) => text.children.get(other),
+                _ => None,
+            };
+            let both = other.zip(text.children.get(id));
+            both.is_some_and(|(other, own)| !are_concurrent(own, other))
+        })
+}
+
+fn are_concurrent(one: &Location, other: &Location) -> bool {
+    let mut shared = one
+        .blocks
+        .iter()
+        .filter(|block| other.blocks.contains(block));
+    shared.any(|(_, kind)| matches!(kind, Block::Race | Block::Parallel | Block::Each(_, 2..)))
+}
+
+fn skipped_steps(trace: &Trace, found: &mut Violations) {
+    for (run, versions) in &trace.completed {
+        let is_required = |step: &&Id| {
+            versions.iter().all(|version| {
+                trace.location(*version, **step).is_some_and(|location| {
+                    let is_optional =
+                        |(_, kind): &(Id, Block)| matches!(kind, Block::Catch | Block::Race);
+                    location.is_in_root && !location.blocks.iter().any(is_optional)
+                })
+            })
+        };
+        for step in trace.versions[0].steps.keys().filter(is_required) {
+            let is_done = |entry: &Entry| {
+                entry.run == *run && matches!(entry.action, Action::Do(id, _) if id == *step)
+            };
+            if !trace.entries.iter().any(is_done) {
+                found.push((Violation::Skipped, format!("s{step} of {run:?}")));
+            }
+        }
+    }
+}

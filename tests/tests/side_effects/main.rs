@@ -1,0 +1,130 @@
+//! A seeded property test of side effects. Each case generates a script, runs it in the sandbox against a mock service
+//! under faults and migrations, and checks the service's ledger. [`trace::Violation`] lists the guarantees.
+//!
+//! `TROUPE_TEST_SEED=N` sets the first seed, and `TROUPE_TEST_CASES=N` the number of cases.
+#![allow(clippy::unwrap_used)]
+
+mod bank;
+mod checks;
+mod generate;
+mod script;
+mod trace;
+mod world;
+
+use std::collections::BTreeMap;
+
+use tests::budget::Budget;
+use vm::migration::Accepted;
+use vm::semantics::{LATEST, THIRD};
+
+use trace::Violation;
+use world::{Rules, World};
+
+fn run(seed: u64, semantics: u32, accepted: Accepted) -> World {
+    let mut world = World::run(
+        seed,
+        Rules {
+            semantics,
+            accepted,
+        },
+    );
+    checks::check(&world.trace, &mut world.violations);
+    world
+}
+
+fn describe(seed: u64, world: &World) -> String {
+    let trace = &world.trace;
+    let mut lines = vec![format!("TROUPE_TEST_SEED={seed} TROUPE_TEST_CASES=1")];
+    for (version, text) in trace.versions.iter().enumerate() {
+        let source = text.source.lines().zip(1..);
+        lines.extend(source.map(|(line, number)| format!("v{version}.js:{number:<3} {line}")));
+    }
+    for (at, entry) in trace.entries.iter().enumerate() {
+        let ((instance, _), items) = (&entry.run, &entry.items);
+        lines.push(format!(
+            "{at:3} {instance} v{} {items:?} {:?}",
+            entry.version, entry.action
+        ));
+    }
+    for (instance, notes) in &trace.notes {
+        lines.extend(notes.iter().map(|note| format!("{instance}: {note}")));
+    }
+    lines.extend(
+        world
+            .violations
+            .iter()
+            .map(|(kind, what)| format!("{kind:?}: {what}")),
+    );
+    lines.join("\n")
+}
+
+#[test]
+fn no_case_violates_a_guarantee() {
+    let number = |name: &str| Some(std::env::var(name).ok()?.parse::<u64>().expect(name));
+    let first = number("TROUPE_TEST_SEED").unwrap_or(0);
+    let seeds: Box<dyn Iterator<Item = u64>> = match number("TROUPE_TEST_CASES") {
+        Some(cases) => Box::new(first..first + cases),
+        None => Box::new(Budget::seconds(15).numbers(first)),
+    };
+    let (mut cases, mut requests, mut moved) = (0, 0, 0);
+    let mut failed: BTreeMap<Violation, Vec<u64>> = BTreeMap::new();
+    let mut example = None;
+    for seed in seeds {
+        let world = run(seed, LATEST, Accepted::default());
+        cases += 1;
+        requests += world.trace.performed.len();
+        moved += world.moved;
+        if let Some((violation, _)) = world.violations.first() {
+            failed.entry(*violation).or_default().push(seed);
+            example.get_or_insert_with(|| describe(seed, &world));
+        }
+    }
+    println!("{cases} cases, {requests} requests performed, {moved} instances migrated");
+    for (violation, seeds) in &failed {
+        println!(
+            "{violation:?}: {} cases, first {:?}",
+            seeds.len(),
+            &seeds[..seeds.len().min(8)]
+        );
+    }
+    assert!(failed.is_empty(), "{}", example.unwrap_or_default());
+}
+
+/// Runs cases until each of the violations has occurred.
+fn assert_found(semantics: u32, accepted: Accepted, mut missing: Vec<Violation>) {
+    for seed in 0..3_000 {
+        let found = run(seed, semantics, accepted).violations;
+        missing.retain(|wanted| found.iter().all(|(violation, _)| violation != wanted));
+        if missing.is_empty() {
+            return;
+        }
+    }
+    panic!("the checks did not find {missing:?}");
+}
+
+#[test]
+fn the_checks_find_the_faults_of_semantics_3() {
+    let faults = vec![
+        Violation::TwoKeys,
+        Violation::SentAfterEnd,
+        Violation::NotUndone,
+        Violation::ParentOvertook,
+        Violation::CompletedWhileBusy,
+    ];
+    assert_found(THIRD, Accepted::default(), faults);
+}
+
+#[test]
+fn the_checks_find_unsafe_migrations_that_were_accepted() {
+    let accepted = Accepted {
+        order: true,
+        keys: true,
+        undo: true,
+        ..Accepted::default()
+    };
+    assert_found(
+        LATEST,
+        accepted,
+        vec![Violation::TwoKeys, Violation::Skipped],
+    );
+}

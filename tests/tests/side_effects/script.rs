@@ -1,0 +1,248 @@
+//! Generated scripts: the tree of commands, its JavaScript, and where each step stands in it.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+
+/// Identifies a node across all versions of a script.
+pub(crate) type Id = u32;
+
+/// A request to the service `Bank`.
+#[derive(Clone, Debug)]
+pub(crate) struct Step {
+    pub id: Id,
+    /// A `call` with these options; none for a `send`.
+    pub call: Option<&'static str>,
+    /// Fields of the request that do not identify the step.
+    pub fields: Vec<(&'static str, &'static str)>,
+    /// Whether it has an undo when it stands in a saga.
+    pub has_undo: bool,
+}
+
+/// A command that contains others.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Block {
+    Retry,
+    Catch,
+    Saga,
+    /// So many items, so many at a time.
+    Each(usize, usize),
+    Race,
+    Parallel,
+    /// One branch of a `race` or `parallel`.
+    Branch,
+    /// A child whose result is awaited, with the options of the `spawn`.
+    Child(&'static str),
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Node {
+    Step(Step),
+    Wait(Id, &'static str),
+    Delay(u32),
+    Fail,
+    Block(Id, Block, Vec<Node>),
+}
+
+/// The worker `Root`.
+#[derive(Clone, Debug)]
+pub(crate) struct Script {
+    pub body: Vec<Node>,
+    pub options: &'static str,
+}
+
+/// Where a node stands in one version.
+#[derive(Clone, Debug)]
+pub(crate) struct Location {
+    pub line: usize,
+    /// The enclosing blocks of its worker, outermost first.
+    pub blocks: Vec<(Id, Block)>,
+    /// Whether it belongs to `Root` and not to a child.
+    pub is_in_root: bool,
+    pub has_undo: bool,
+    /// Whether a retry takes a new message before it, which makes it a new step.
+    pub follows_retried_wait: bool,
+}
+
+/// One version as JavaScript.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Text {
+    pub source: String,
+    pub steps: BTreeMap<Id, Location>,
+    pub children: BTreeMap<Id, Location>,
+    /// The first and last line of each saga.
+    pub sagas: BTreeMap<Id, (usize, usize)>,
+    pub waits: Vec<Id>,
+}
+
+impl Location {
+    pub(crate) fn sagas(&self) -> impl DoubleEndedIterator<Item = Id> {
+        let sagas = self.blocks.iter().filter(|(_, kind)| *kind == Block::Saga);
+        sagas.map(|(id, _)| *id)
+    }
+
+    /// How many loops enclose a block that encloses it.
+    pub(crate) fn loops_around(&self, block: Id) -> usize {
+        let outer = self.blocks.iter().take_while(|(id, _)| *id != block);
+        outer
+            .filter(|(_, kind)| matches!(kind, Block::Each(..)))
+            .count()
+    }
+}
+
+impl Script {
+    pub(crate) fn text(&self) -> Text {
+        let mut printer = Printer::default();
+        printer.line("export const Root = act((self, { outbox, complete, fail }) => sequence([");
+        printer.nodes(&self.body);
+        printer.line(&format!(
+            "complete(\"done\")]), {{ key: m => m.key, reuse: \"reject\"{} }});",
+            self.options
+        ));
+        printer.is_in_child = true;
+        while let Some((id, body)) = printer.children.pop() {
+            printer.line(&format!(
+                "const Child{id} = act((self, {{ outbox, fail }}) => sequence(["
+            ));
+            printer.nodes(&body);
+            printer.line("]));");
+        }
+        printer.text
+    }
+}
+
+fn has_wait(nodes: &[Node]) -> bool {
+    nodes.iter().any(|node| match node {
+        Node::Block(_, _, body) => has_wait(body),
+        other => matches!(other, Node::Wait(..)),
+    })
+}
+
+#[derive(Default)]
+struct Printer {
+    text: Text,
+    lines: usize,
+    blocks: Vec<(Id, Block)>,
+    children: Vec<(Id, Vec<Node>)>,
+    is_in_child: bool,
+    follows_retried_wait: bool,
+}
+
+impl Printer {
+    fn line(&mut self, line: &str) {
+        let indent = 2 * self.blocks.len();
+        writeln!(self.text.source, "{:indent$}{line}", "").unwrap();
+        self.lines += 1;
+    }
+
+    fn is_inside(&self, block: Block) -> bool {
+        self.blocks.iter().any(|(_, kind)| *kind == block)
+    }
+
+    fn location(&self, has_undo: bool) -> Location {
+        Location {
+            line: self.lines + 1,
+            blocks: self.blocks.clone(),
+            is_in_root: !self.is_in_child,
+            has_undo,
+            follows_retried_wait: self.follows_retried_wait,
+        }
+    }
+
+    fn items(&self) -> String {
+        let loops = self
+            .blocks
+            .iter()
+            .filter(|(_, kind)| matches!(kind, Block::Each(..)));
+        let items: Vec<String> = loops.map(|(id, _)| format!("item{id}")).collect();
+        format!("items: [{}]", items.join(", "))
+    }
+
+    fn nodes(&mut self, nodes: &[Node]) {
+        for node in nodes {
+            match node {
+                Node::Step(step) => self.step(step),
+                Node::Wait(id, options) => {
+                    self.follows_retried_wait |= self.is_inside(Block::Retry);
+                    self.text.waits.push(*id);
+                    self.line(&format!("waitFor(m => m === \"w{id}\", {{ {options} }}),"));
+                }
+                Node::Delay(ms) => self.line(&format!("delay({ms}),")),
+                Node::Fail => self.line("fail(\"no\"),"),
+                Node::Block(id, kind, body) => self.block(*id, *kind, body),
+            }
+        }
+    }
+
+    fn step(&mut self, step: &Step) {
+        let has_undo = step.has_undo && self.is_inside(Block::Saga);
+        self.text.steps.insert(step.id, self.location(has_undo));
+        let fields = step.fields.iter();
+        let fields: String = fields
+            .map(|(name, value)| format!(", {name}: {value}"))
+            .collect();
+        let (id, items) = (step.id, self.items());
+        let command = |request: String| match step.call {
+            Some(options) => format!("call(Bank, {request}, {{ {options} }})"),
+            None => format!("send(Bank, {request})"),
+        };
+        let action = command(format!("{{ step: \"s{id}\", {items}{fields} }}"));
+        let undo = command(format!("{{ undo: \"u{id}\", {items} }}"));
+        self.line(&match has_undo {
+            true => format!("compensate({action}, {undo}),"),
+            false => format!("{action},"),
+        });
+    }
+
+    fn block(&mut self, id: Id, kind: Block, body: &[Node]) {
+        let (open, close) = match kind {
+            Block::Child(options) => {
+                self.text.children.insert(id, self.location(false));
+                self.children.push((id, body.to_vec()));
+                return self.line(&format!(
+                    "spawn(Child{id}, null, {{ result: noop(), {options} }}),"
+                ));
+            }
+            Block::Retry => (
+                "attempt(sequence([".to_owned(),
+                "]), { retry: { attempts: 3, backoff: 300, unless: () => false } }),".to_owned(),
+            ),
+            Block::Catch => (
+                "attempt(sequence([".to_owned(),
+                "]), { otherwise: noop() }),".to_owned(),
+            ),
+            Block::Saga => (
+                "saga(sequence([".to_owned(),
+                format!(
+                    "send(outbox, {{ committed: \"c{id}\", {} }})])),",
+                    self.items()
+                ),
+            ),
+            Block::Each(count, at_once) => (
+                format!(
+                    "forEach({:?}, item{id} => sequence([",
+                    Vec::from_iter(0..count)
+                ),
+                match at_once {
+                    1 => "])),".to_owned(),
+                    _ => format!("]), {{ concurrency: {at_once} }}),"),
+                },
+            ),
+            Block::Race => ("race([".to_owned(), "]),".to_owned()),
+            Block::Parallel => ("parallel([".to_owned(), "]),".to_owned()),
+            Block::Branch => ("sequence([".to_owned(), "]),".to_owned()),
+        };
+        // The second round of a loop follows the waits of the first.
+        self.follows_retried_wait |=
+            matches!(kind, Block::Each(..)) && self.is_inside(Block::Retry) && has_wait(body);
+        self.line(&open);
+        let first = self.lines;
+        self.blocks.push((id, kind));
+        self.nodes(body);
+        self.blocks.pop();
+        self.line(&close);
+        self.follows_retried_wait &= self.is_inside(Block::Retry);
+        if kind == Block::Saga {
+            self.text.sagas.insert(id, (first, self.lines));
+        }
+    }
+}
