@@ -170,6 +170,16 @@ pub trait Run: Send {
         Vec::new()
     }
 
+    /// The side effects that would be left in doubt if it ended now without a turn.
+    fn abandoned(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Whether cancelling it would start undos.
+    fn has_work_to_undo(&self) -> bool {
+        false
+    }
+
     /// Its bytes.
     fn snapshot(&self) -> Bytes;
 
@@ -349,6 +359,26 @@ pub struct Ran {
     pub console: Vec<String>,
     /// Instructions that it took.
     pub instructions: u64,
+    /// What history records of it besides.
+    pub remarks: Remarks,
+}
+
+/// What history records of a turn besides its effects and its console.
+#[derive(Clone, Debug, Default)]
+pub struct Remarks {
+    /// The side effects that it has left in doubt.
+    pub unresolved: Vec<String>,
+    /// Whether semantics before version 4 would have left another state.
+    pub needs_fourth: bool,
+}
+
+impl Remarks {
+    /// The hash that history stores for a turn with these effects. It differs if only the newer semantics give the
+    /// turn's state, so that a replay, which tries the versions in turn, finds the right one.
+    pub(crate) const fn mark(&self, mut effects_hash: [u8; 16]) -> [u8; 16] {
+        effects_hash[0] ^= self.needs_fourth as u8;
+        effects_hash
+    }
 }
 
 impl Ran {
@@ -362,6 +392,7 @@ impl Ran {
             offers_again: false,
             console: Vec::new(),
             instructions: 0,
+            remarks: Remarks::default(),
         }
     }
 }

@@ -294,7 +294,8 @@ fn repeat(
 }
 
 fn is_recorded(ran: &Ran, record: &HistoryRecord) -> bool {
-    effects_hash(&ran.effects) == record.effects_hash && is_same_end(ran, &record.outcome)
+    ran.remarks.mark(effects_hash(&ran.effects)) == record.effects_hash
+        && is_same_end(ran, &record.outcome)
 }
 
 fn is_same_end(ran: &Ran, recorded: &TurnOutcome) -> bool {

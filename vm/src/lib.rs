@@ -44,6 +44,6 @@ pub use turn::{
     turn_shown,
 };
 pub use worker::{
-    CallId, Counts, Identity, Intent, KeptState, StepKey, Target, Terms, Worker, WorkerError,
-    may_pass,
+    CallId, Counts, Identity, Intent, KeptState, StepKey, Target, Terms, Unresolved,
+    UnresolvedKind, Worker, WorkerError, may_pass,
 };

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use transport::Address;
 
-use super::{Context, Effect, End, Engine, Input, Program, Ran, Run, Target, WorkerFacts};
+use super::{Context, Effect, End, Engine, Input, Program, Ran, Remarks, Run, Target, WorkerFacts};
 use crate::message::Body;
 use crate::record::{Failure, KeptState, LabelsRecord};
 
@@ -359,6 +359,7 @@ impl Run for ModelRun {
             late: false,
             offers_again: false,
             console: Vec::new(),
+            remarks: Remarks::default(),
             instructions: 1,
         };
         let mut next = self.clone();

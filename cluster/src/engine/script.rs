@@ -16,8 +16,8 @@ use vm::options::{RestartFrom, RestartPolicy, Reuse};
 use vm::reactive::Part;
 
 use super::{
-    Context, Effect, End, Engine, Input, Migration, Program, Ran, Run, Target, Thrown, WorkerFacts,
-    bound_text,
+    Context, Effect, End, Engine, Input, Migration, Program, Ran, Remarks, Run, Target, Thrown,
+    WorkerFacts, bound_text,
 };
 use crate::codes;
 use crate::message::Body;
@@ -187,12 +187,17 @@ impl Run for ScriptRun {
             offers_again: turn.offers_again,
             console: Vec::new(),
             instructions: turn.used.instructions,
+            remarks: Remarks {
+                unresolved: Vec::new(),
+                needs_fourth: turn.needs_fourth,
+            },
         };
         for note in turn.notes {
             match note {
                 vm::Note::Dropped => ran.dropped = true,
                 vm::Note::Late => ran.late = true,
                 vm::Note::Console(line) => ran.console.push(line),
+                vm::Note::Unresolved(line) => ran.remarks.unresolved.push(line),
                 vm::Note::Ignored => {}
             }
         }
@@ -223,6 +228,15 @@ impl Run for ScriptRun {
         requests
             .map(|(call, service)| (call, target(service)))
             .collect()
+    }
+
+    fn abandoned(&self) -> Vec<String> {
+        let abandoned = self.worker.abandoned(&self.program);
+        abandoned.iter().map(ToString::to_string).collect()
+    }
+
+    fn has_work_to_undo(&self) -> bool {
+        self.worker.has_work_to_undo(&self.program)
     }
 
     fn snapshot(&self) -> Bytes {

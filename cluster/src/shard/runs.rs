@@ -10,3 +10,4 @@ pub(super) mod new_records;
 pub(super) mod next_run;
 pub(super) mod programs;
 pub(super) mod starts;
+mod unresolved;

@@ -47,6 +47,10 @@ pub enum Accept {
     Lost,
     /// A state begins with other properties: it keeps the value that it has
     Shape,
+    /// A retry may repeat a request under a new idempotency key
+    Keys,
+    /// A new undo does not apply to runs that have passed its step
+    Undo,
 }
 
 /// One script.

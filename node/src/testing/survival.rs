@@ -50,7 +50,9 @@ pub(super) fn install<'js>(
 fn wishes(accept: &[String], place: &[String]) -> std::result::Result<Wishes, String> {
     let accept = accept.iter().map(|word| {
         let known = serde_json::from_value::<Accept>(Value::from(word.as_str()));
-        known.map_err(|_| format!("`{word}` accepts nothing: there are order, lost and shape"))
+        known.map_err(|_| {
+            format!("`{word}` accepts nothing: there are order, keys, undo, lost and shape")
+        })
     });
     let accept: Vec<Accept> = accept.collect::<std::result::Result<_, _>>()?;
     let placed = place.iter().map(|pair| pair.parse());

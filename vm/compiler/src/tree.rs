@@ -299,6 +299,8 @@ pub(crate) enum Operand {
         message: Box<Operand>,
         key: Box<Operand>,
     },
+    /// A message with the name that `as` gives its command.
+    Named { message: Box<Operand>, name: String },
 }
 
 /// Which version of a state's value a script works with, for instances that come from an earlier script.

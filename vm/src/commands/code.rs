@@ -41,7 +41,34 @@ impl Layout {
     }
 }
 
+/// The operand of a message, taken apart.
+pub(crate) struct MessageParts<'a> {
+    pub(crate) body: OperandIndex,
+    /// The option `key`.
+    pub(crate) key: Option<OperandIndex>,
+    /// The option `as`.
+    pub(crate) name: Option<&'a str>,
+}
+
 impl ControlCode {
+    pub(crate) fn message_parts(&self, body: OperandIndex) -> MessageParts<'_> {
+        match self.operands.get(body.0 as usize) {
+            Some(Operand::Named { message, name }) => MessageParts {
+                name: Some(name),
+                ..self.message_parts(*message)
+            },
+            Some(Operand::Step { message, key }) => MessageParts {
+                key: Some(*key),
+                ..self.message_parts(*message)
+            },
+            _ => MessageParts {
+                body,
+                key: None,
+                name: None,
+            },
+        }
+    }
+
     /// The version of the value that a state has, and what makes one of it from another version.
     pub fn state_version(&self, state: BlockIndex) -> (u32, Option<OperandIndex>) {
         let block = self.blocks.get(state.0 as usize);

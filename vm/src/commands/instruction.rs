@@ -382,6 +382,8 @@ pub enum Operand {
     },
     /// Where runs of the worker wait until they may begin.
     Gate,
+    /// A message with the name that `as` gives its command, for migrations.
+    Named { message: OperandIndex, name: String },
 }
 
 impl Operand {
@@ -390,6 +392,7 @@ impl Operand {
         match self {
             Operand::Keyed { key, .. } => vec![*key],
             Operand::Read { source, .. } => vec![*source],
+            Operand::Named { message, .. } => vec![*message],
             Operand::Duration(time) => vec![*time],
             Operand::Step { message, key } => vec![*message, *key],
             Operand::Compute { sources, .. } => sources.clone(),

@@ -6,5 +6,6 @@
 pub mod code;
 pub mod instruction;
 pub mod options;
+mod sagas;
 pub mod schedule;
 pub mod verify;

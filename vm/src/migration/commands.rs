@@ -9,8 +9,8 @@ mod texts;
 use crate::commands::instruction::{
     BlockIndex, BlockKind, Instruction, Operand, OperandIndex, Timeout,
 };
-use crate::data::Data;
 use crate::program::{Program, WorkerDefinition};
+use crate::turn::control::HTTP_FIELDS;
 use texts::Texts;
 
 /// One command.
@@ -23,8 +23,18 @@ pub(super) struct Command {
     pub(super) own: String,
     /// What stands inside its first block; 0 where nothing does.
     pub(super) inside: u64,
-    /// Of a state: its name by `as`, else that of its handle.
+    /// Its name by `as`; of a state without one, that of its handle.
     pub(super) name: Option<String>,
+    /// What it is given, without the target and the `key`.
+    pub(super) body: String,
+    /// Of a message: its option `key`.
+    pub(super) key: Option<String>,
+    /// Of a message: the target, and the parts of the body from which the idempotency key is derived.
+    pub(super) request: String,
+    /// Whether its message is the same in every run.
+    pub(super) is_constant: bool,
+    /// Whether its target is only known at run time.
+    has_computed_target: bool,
     /// To whom it says something, or which state it changes.
     pub(super) target: Option<String>,
     /// Whether it may say something to a service, which knows a step by its place.
@@ -92,9 +102,13 @@ impl Kind {
 }
 
 impl Command {
-    /// Whether it does what the other one does.
-    pub(super) fn says_same(&self, other: &Command) -> bool {
-        (self.kind, &self.own, &self.target) == (other.kind, &other.own, &other.target)
+    /// The name of its target, without a key. None if it has no target, or a computed one.
+    pub(super) fn receiver(&self) -> Option<&str> {
+        let target = self
+            .target
+            .as_deref()
+            .filter(|_| !self.has_computed_target)?;
+        target.split('/').next()
     }
 
     /// What it does, as its author knows it.
@@ -103,7 +117,7 @@ impl Command {
         match self.kind {
             Kind::Update if target.is_empty() => "a change of a message".to_owned(),
             Kind::Update => format!("a change of {target}"),
-            Kind::Send | Kind::Call | Kind::Reply => format!("what it says to {target}"),
+            Kind::Send | Kind::Call | Kind::Reply => format!("the message to {target}"),
             Kind::Spawn | Kind::Run => format!("the start of {target}"),
             Kind::Kill => format!("the end of {target}"),
             Kind::Await => format!("the wait for `{}`", self.own.trim_end_matches('|')),
@@ -123,6 +137,39 @@ pub(super) fn commands(program: &Program, worker: &WorkerDefinition) -> Vec<Comm
         commands[at].inside = inside(worker, &commands, at);
     }
     commands
+}
+
+/// The effects of the other workers of a program that either could have, each with the name of its worker.
+pub(super) type Others = Vec<(String, Command)>;
+
+pub(super) fn others(program: &Program, worker: &WorkerDefinition) -> Others {
+    let is_shared = |command: &Command| {
+        let has_effect = matches!(
+            command.kind,
+            Kind::Send | Kind::Call | Kind::Spawn | Kind::Run | Kind::Kill
+        );
+        has_effect && !matches!(command.receiver(), Some("outbox" | "self" | "gate"))
+    };
+    let others = program
+        .workers()
+        .filter(|other| other.name != worker.name && !other.options.reactive);
+    let effects = others.flat_map(|other| {
+        let effects = commands(program, other).into_iter().filter(is_shared);
+        effects.map(|command| (other.name.clone(), command))
+    });
+    effects.collect()
+}
+
+/// The commands inside the first block of a command.
+pub(super) fn inside_of(
+    worker: &WorkerDefinition,
+    commands: &[Command],
+    at: usize,
+) -> std::ops::Range<usize> {
+    let first = commands[at].opens.first();
+    let block = first.and_then(|(_, block)| worker.code.blocks.get(block.0 as usize));
+    let index = |at: u32| commands.partition_point(|command| command.at < at);
+    block.map_or(0..0, |block| index(block.start)..index(block.end))
 }
 
 /// A hash of what the commands in the first block of a command are given.
@@ -166,38 +213,49 @@ fn command(texts: Texts<'_>, at: u32, instruction: &Instruction) -> Option<Comma
         Kind::Update => changed(texts, instruction),
         _ => None,
     };
-    Some(Command {
+    let own = given.join(", ");
+    let mut command = Command {
         at,
         kind,
-        own: given.join(", "),
         inside: 0,
         name: name(texts, instruction, &opens),
-        asks: asks(texts, instruction),
+        body: own.clone(),
+        own,
+        key: None,
+        request: String::new(),
+        is_constant: false,
+        has_computed_target: false,
+        asks: texts.program.may_ask_service(texts.worker, instruction),
         target,
         opens,
-    })
+    };
+    if let Instruction::ActorSend { target, message }
+    | Instruction::ActorCall {
+        target, message, ..
+    } = instruction
+    {
+        command.describe_message(texts, *target, *message);
+    }
+    Some(command)
 }
 
-/// Whether a command may speak to a service: to a name that is no worker of its program, or to whom is known later.
-fn asks(texts: Texts<'_>, instruction: &Instruction) -> bool {
-    let (Instruction::ActorSend { target, .. } | Instruction::ActorCall { target, .. }) =
-        instruction
-    else {
-        return false;
-    };
-    match texts.worker.code.operands.get(target.0 as usize) {
-        Some(Operand::Value(Data::Address(to))) => {
-            to.key.is_none() && texts.program.worker(&to.name).is_none()
-        }
-        Some(
-            Operand::Myself
-            | Operand::Outbox
-            | Operand::Child(_)
-            | Operand::Sender(_)
-            | Operand::Keyed { .. }
-            | Operand::Gate,
-        ) => false,
-        _ => true,
+impl Command {
+    fn describe_message(&mut self, texts: Texts<'_>, target: OperandIndex, message: OperandIndex) {
+        let code = &texts.worker.code;
+        let operand = |index: OperandIndex| code.operands.get(index.0 as usize);
+        let parts = code.message_parts(message);
+        // The prefix keeps it apart from the names of states.
+        self.name = parts.name.map(|name| format!("step {name}"));
+        self.key = parts.key.map(|key| texts.operand(self.at, key));
+        self.body = texts.operand(self.at, parts.body);
+        self.is_constant = matches!(operand(parts.body), Some(Operand::Value(_)));
+        self.has_computed_target = self.asks && !matches!(operand(target), Some(Operand::Value(_)));
+        let target = self.target.as_deref().unwrap_or_default();
+        let fields = (target == "Http").then(|| texts.fields(self.at, parts.body, &HTTP_FIELDS));
+        self.request = format!(
+            "{target} {}",
+            fields.flatten().as_ref().unwrap_or(&self.body)
+        );
     }
 }
 

@@ -63,6 +63,7 @@ impl<'a> Likeness<'a> {
         }
         let name = match (&old.name, &new.name) {
             (Some(old), Some(new)) if old == new => NAMED,
+            (Some(_), Some(_)) if old.kind != Kind::State => return 0,
             _ => 0,
         };
         let own = old.own == new.own || is_refined(old, new);

@@ -2,8 +2,8 @@
 //!
 //! Before it: two programs, and a worker that waits. After it: the same worker in the other program.
 //! A worker between two turns holds no code, only numbers of instructions and blocks, and values. `commands` describes
-//! both programs, `alignment` finds what stands for what, `places` draws from it where each wait goes on, and `moving`
-//! follows that for one worker.
+//! both programs, `alignment` finds what stands for what, `places` proposes where each wait continues, `proof`
+//! accepts or rejects that, and `moving` follows that for one worker.
 //! Guarantees: a worker moves whole or not at all; nothing that it did is done again, and nothing that it had before it
 //! is left out, unless that is accepted. Plans are stored, so that a later version of this code changes none.
 //! Leaves to others: which workers move, and when.
@@ -12,9 +12,9 @@ mod alignment;
 mod commands;
 mod likeness;
 mod moving;
-mod order;
 mod placed;
 mod places;
+mod proof;
 mod remedies;
 mod stays;
 mod steps;
@@ -22,7 +22,7 @@ mod steps;
 use serde::{Deserialize, Serialize};
 
 use crate::commands::instruction::BlockIndex;
-use crate::program::{Program, ProgramHash, WorkerDefinition};
+use crate::program::{Program, ProgramHash};
 use crate::worker::{Wait, Worker};
 use commands::state_named;
 
@@ -41,6 +41,10 @@ pub struct Accepted {
     pub shape: bool,
     /// The new program is an earlier one, whose `migrate` was written for values that were there before it.
     pub back: bool,
+    /// A retry may send a request again under a new idempotency key.
+    pub keys: bool,
+    /// A step that was performed gets an undo, which does not apply to runs that have passed the step.
+    pub undo: bool,
 }
 
 /// Where the instances of one worker go on in a new program.
@@ -56,6 +60,17 @@ pub struct Plan {
     /// Under which numbers services know the steps of the new program. It is written behind everything else.
     #[serde(skip)]
     steps: steps::Steps,
+    /// It is written behind `steps`.
+    #[serde(skip)]
+    guards: Vec<Guard>,
+}
+
+/// A run that waits at an instruction stays if an attempt around it has failed before.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct Guard {
+    instruction: u32,
+    attempt: BlockIndex,
+    why: Stays,
 }
 
 /// Where something goes on.
@@ -149,6 +164,7 @@ impl Plan {
             places: found.places,
             undos: found.undos,
             steps: found.steps,
+            guards: found.guards,
         })
     }
 
@@ -156,10 +172,12 @@ impl Plan {
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let bytes = postcard::to_allocvec(self);
-        let bytes = bytes.and_then(|bytes| match self.steps.is_empty() {
-            true => Ok(bytes),
-            false => postcard::to_extend(&self.steps, bytes),
-        });
+        let bytes = bytes.and_then(
+            |bytes| match self.steps.is_empty() && self.guards.is_empty() {
+                true => Ok(bytes),
+                false => postcard::to_extend(&(&self.steps, &self.guards), bytes),
+            },
+        );
         bytes.expect("a plan holds only what can be encoded")
     }
 
@@ -170,9 +188,12 @@ impl Plan {
     /// `Malformed`.
     pub fn decode(bytes: &[u8]) -> Result<Plan, NoPlan> {
         let malformed = |error: postcard::Error| NoPlan::Malformed(error.to_string());
-        let (mut plan, rest) = postcard::take_from_bytes::<Plan>(bytes).map_err(malformed)?;
+        let (mut plan, mut rest) = postcard::take_from_bytes::<Plan>(bytes).map_err(malformed)?;
         if !rest.is_empty() {
-            plan.steps = postcard::from_bytes(rest).map_err(malformed)?;
+            (plan.steps, rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
+        }
+        if !rest.is_empty() {
+            plan.guards = postcard::from_bytes(rest).map_err(malformed)?;
         }
         Ok(plan)
     }
@@ -197,13 +218,13 @@ impl Plan {
                 Place::Moves { blocks, .. } if let Some(state) = unconverted(blocks) => {
                     Err(Stays::Later(state_named(old, before, state)))
                 }
-                Place::Moves { instruction, .. } => Ok(line_of(new, after, *instruction)),
+                Place::Moves { instruction, .. } => Ok(new.line_of(after, *instruction)),
                 Place::Stays(why) => Err(why.clone()),
             };
             let start = before.code.spans.get(*at as usize);
             waits.push((
                 start.map_or(0, |span| span.start),
-                line_of(old, before, *at),
+                old.line_of(before, *at),
                 to,
             ));
         }
@@ -243,7 +264,7 @@ pub fn waits_at(program: &Program, worker: &Worker) -> String {
     definition
         .zip(waits)
         .map_or_else(String::new, |(definition, branch)| {
-            line_of(program, definition, branch.instruction)
+            program.line_of(definition, branch.instruction)
         })
 }
 
@@ -257,13 +278,4 @@ pub fn text_of<'a>(program: &'a Program, at: &str) -> &'a str {
         source.text.lines().nth(above)
     });
     line.unwrap_or_default().trim()
-}
-
-/// Where an instruction comes from, as `FILE:LINE`.
-fn line_of(program: &Program, worker: &WorkerDefinition, instruction: u32) -> String {
-    let span = worker.code.spans.get(instruction as usize);
-    let place = span.and_then(|span| program.sources().locate(span.start));
-    place.map_or_else(String::new, |(source, position)| {
-        format!("{}:{}", source.name, position.line)
-    })
 }

@@ -9,6 +9,7 @@ use super::{Origin, Place, Plan, Stays, steps};
 use crate::commands::instruction::{BlockIndex, BlockKind};
 use crate::error::ScriptError;
 use crate::program::{Program, WorkerDefinition};
+use crate::semantics::FOURTH;
 use crate::turn::control::{End, Run, Unsettled};
 use crate::turn::functions::RunHost;
 use crate::turn::{Effect, TurnContext, Used};
@@ -53,8 +54,10 @@ pub fn migrate(
         old,
         before,
         after: definition,
+        shares_undos: context.semantics >= FOURTH,
         unconverted: unconverted.map_or(&[], |worker| worker.branches.as_slice()),
     };
+    mover.check_guards(worker)?;
     let (branches, unsettled) = mover.branches(worker)?;
     let is_converted = unsettled.iter().any(|state| state.version.is_some());
     let mut moved = Worker {
@@ -111,11 +114,31 @@ struct Mover<'a> {
     old: &'a Program,
     before: &'a WorkerDefinition,
     after: &'a WorkerDefinition,
+    shares_undos: bool,
     /// As the worker was when it left the new program.
     unconverted: &'a [Branch],
 }
 
 impl Mover<'_> {
+    fn check_guards(&self, worker: &Worker) -> Result<(), Stays> {
+        for guard in &self.plan.guards {
+            let mut branches = worker.branches.iter();
+            let applies = branches.any(|branch| branch.instruction == guard.instruction);
+            let mut open = worker
+                .branches
+                .iter()
+                .flat_map(|branch| kept(self.before, &branch.frames, &branch.stack));
+            if applies
+                && open.any(|(block, slot)| {
+                    block == guard.attempt && *slot != Slot::Attempt { failures: 0 }
+                })
+            {
+                return Err(guard.why.clone());
+            }
+        }
+        Ok(())
+    }
+
     /// The branches in their new places, and the blocks whose values are still to be made.
     fn branches(&self, worker: &Worker) -> Result<(Vec<Branch>, Vec<Unsettled>), Stays> {
         let mut branches: Vec<Branch> = Vec::with_capacity(worker.branches.len());
@@ -152,6 +175,7 @@ impl Mover<'_> {
                 undos: self.undos(&branch.undos)?,
                 parent: branch.parent,
                 asked,
+                cancelled: branch.cancelled.clone(),
             });
         }
         Ok((branches, unsettled))
@@ -218,7 +242,7 @@ impl Mover<'_> {
 
     fn undos(&self, undos: &[Undo]) -> Result<Vec<Undo>, Stays> {
         let mut moved: Vec<Undo> = Vec::with_capacity(undos.len());
-        for undo in undos {
+        for (index, undo) in undos.iter().enumerate() {
             let Some(Place::Moves { blocks, .. }) = self.plan.undo(undo.block) else {
                 return Err(Stays::Undo);
             };
@@ -229,22 +253,49 @@ impl Mover<'_> {
                 return Err(Stays::Undo);
             };
             let between = blocks.get(saga + 1..blocks.len() - 1).ok_or(Stays::Undo)?;
-            let kept = kept(self.before, &undo.frames, &undo.stack);
+            let values = undo.values(&undos[..index]).ok_or(Stays::Undo)?;
+            let kept = kept(self.before, &undo.frames, &values);
             let mut is_new = false;
             let (frames, stack) = self.values(between, &kept, |_, _, _| is_new = true)?;
             if is_new {
                 return Err(Stays::Undo);
             }
-            let before = moved.last().map_or(0, |undo| undo.total_bytes);
-            moved.push(Undo {
+            let stale = self.stale(undo, &kept, (between, *block))?;
+            let mut undo = Undo {
                 saga: blocks[saga].0,
                 block: *block,
-                total_bytes: before + Undo::own_bytes(&frames, &stack),
+                total_bytes: 0,
                 frames,
                 stack,
-            });
+                key: undo.key,
+            };
+            if self.shares_undos {
+                undo.share(&mut moved, |position, _| stale[position]);
+            }
+            undo.push_to(&mut moved);
         }
         Ok(moved)
+    }
+
+    /// Which values of an undo are stale in its new blocks. The new undo must not read them.
+    fn stale(
+        &self,
+        undo: &Undo,
+        kept: &[(BlockIndex, &Slot)],
+        (between, block): (&[(BlockIndex, Origin)], BlockIndex),
+    ) -> Result<Vec<bool>, Stays> {
+        let code = &self.after.code;
+        let values = between.iter().filter_map(|(new, origin)| {
+            let handle = code.blocks.get(new.0 as usize)?.kind.handle()?;
+            let position = kept.iter().position(|(old, _)| Some(*old) == origin.old());
+            Some(
+                match position.is_some_and(|position| undo.is_stale(position)) {
+                    true if code.reads(block, handle) => Err(Stays::Undo),
+                    is_stale => Ok(is_stale),
+                },
+            )
+        });
+        values.collect()
     }
 }
 

@@ -5,8 +5,8 @@
 
 use std::str::FromStr;
 
+use super::NoPlan;
 use super::commands::{Command, Kind, commands};
-use super::{NoPlan, line_of};
 use crate::program::{Program, WorkerDefinition};
 
 type Side<'a> = (&'a Program, &'a WorkerDefinition);
@@ -54,24 +54,41 @@ impl Placed {
         })
     }
 
-    /// Pairs the two commands. What the old program does not have is left to the plans of others.
+    /// Pairs the two commands, and returns them. What the old program does not have is left to the plans of others.
     pub(super) fn pair(
         &self,
         (old, before): (Side<'_>, &[Command]),
         (new, after): (Side<'_>, &[Command]),
         pairs: &mut [Option<usize>],
-    ) -> Result<(), NoPlan> {
-        let rows = find(old, before, &self.old);
+    ) -> Result<Option<(usize, usize)>, NoPlan> {
+        let (mut rows, mut columns) = (find(old, before, &self.old), find(new, after, &self.new));
         if rows.is_empty() {
-            return Ok(());
+            return Ok(None);
         }
+        // A line may also open a `race`, or send something: the commands that both lines have are meant, waits first.
+        narrow(&mut rows, |row| {
+            columns
+                .iter()
+                .any(|column| after[*column].kind == before[*row].kind)
+        });
+        narrow(&mut rows, |row| before[*row].kind.waits());
         let row = one(&rows, &self.old)?;
-        let column = one(&find(new, after, &self.new), &self.new)?;
+        narrow(&mut columns, |column| {
+            after[*column].kind == before[row].kind
+        });
+        let column = one(&columns, &self.new)?;
         for pair in pairs.iter_mut().filter(|pair| **pair == Some(column)) {
             *pair = None;
         }
         pairs[row] = Some(column);
-        Ok(())
+        Ok(Some((row, column)))
+    }
+}
+
+/// Keeps the preferred candidates, if there are any.
+fn narrow(candidates: &mut Vec<usize>, is_preferred: impl Fn(&usize) -> bool) {
+    if candidates.iter().any(&is_preferred) {
+        candidates.retain(is_preferred);
     }
 }
 
@@ -95,14 +112,18 @@ fn find((program, worker): Side<'_>, commands: &[Command], what: &str) -> Vec<us
     let is_meant = |command: &Command| match is_line {
         true => {
             let has_place = matches!(command.kind, Kind::Parallel | Kind::Items | Kind::Attempt);
-            let stands = command.kind.waits() || has_place;
-            stands && is_at(&line_of(program, worker, command.at), what)
+            let stands = command.kind.is_step() || has_place;
+            stands && is_at(&program.line_of(worker, command.at), what)
         }
         false => command.kind == Kind::State && command.name.as_deref() == Some(what),
     };
     let found = commands.iter().enumerate();
     let found = found.filter(|(_, command)| is_meant(command));
-    found.map(|(at, _)| at).collect()
+    let mut found: Vec<usize> = found.map(|(at, _)| at).collect();
+    // A step is only meant if nothing on its line waits.
+    let is_effect = |kind: Kind| kind.is_step() && !kind.waits();
+    narrow(&mut found, |at| !is_effect(commands[*at].kind));
+    found
 }
 
 /// Whether `shop/orders.js:14` is `14`, `orders.js:14` or itself.

@@ -1,15 +1,14 @@
 //! Where each wait of a program goes on in another: the commands that stand for each other, and the blocks around them.
 //!
 //! Before it: `commands`, `alignment`. After it: a plan, which `moving` follows.
-//! Guarantees: a wait goes on only where the commands beside and inside it say so; what was done before it does not come
-//! again behind it, and what was to come is not left out.
+//! Guarantees: a wait continues only where the commands beside and inside it say so, and where `proof` accepts it.
 //! Leaves to others: whether the values of one worker fit.
 
 use super::alignment::align;
-use super::commands::{Command, Kind, Role, commands, state_named};
+use super::commands::{Command, Kind, Others, Role, commands, inside_of, others, state_named};
 use super::likeness::Likeness;
-use super::order::{Order, inside_of, left_for_another};
-use super::{Accepted, NoPlan, Origin, Place, Placed, Stays, steps};
+use super::proof::{self, Comparison, View};
+use super::{Accepted, Guard, NoPlan, Origin, Place, Placed, Stays, steps};
 use crate::commands::instruction::{Block, BlockIndex, BlockKind, Instruction};
 use crate::data::Data;
 use crate::limits::Limits;
@@ -22,6 +21,7 @@ pub(super) struct Found {
     pub(super) places: Vec<(u32, Place)>,
     pub(super) undos: Vec<(BlockIndex, Place)>,
     pub(super) steps: steps::Steps,
+    pub(super) guards: Vec<Guard>,
 }
 
 /// Where all waits and undos of a worker go on.
@@ -37,16 +37,17 @@ pub(super) fn find(
         likeness.of(row, column)
     });
     pair_only_waits(old.1, new.1, &before, &after, &mut pairs);
-    pair_states(&before, &after, &mut pairs);
+    pair_by_name(&before, &after, &mut pairs);
     part_exchanged_states((old.1, &before), (new.1, &after), &mut pairs);
+    let mut by_author = Vec::new();
     for pair in placed {
-        pair.pair((old, &before), (new, &after), &mut pairs)?;
+        by_author.extend(pair.pair((old, &before), (new, &after), &mut pairs)?);
     }
     let steps = steps::find((old.1, &before), (new.1, &after), &pairs);
-    let left = left_for_another((old, &before), (new, &after));
     let around = with_openers((old.1, &before), (new.1, &after), &pairs);
     let finder = Finder {
-        left,
+        others: (others(old.0, old.1), others(new.0, new.1)),
+        placed: by_author,
         around,
         old,
         new,
@@ -55,15 +56,17 @@ pub(super) fn find(
         pairs,
         accepted,
     };
+    let mut guards = Vec::new();
     Ok(Found {
-        places: finder.places(),
+        places: finder.places(&mut guards),
+        guards,
         undos: finder.undos(),
         steps,
     })
 }
 
-/// A state stands for the one of the same name, wherever that is, and for no other.
-fn pair_states(before: &[Command], after: &[Command], pairs: &mut [Option<usize>]) {
+/// A state or a named step stands for the one of the same name, wherever that is, and for no other.
+fn pair_by_name(before: &[Command], after: &[Command], pairs: &mut [Option<usize>]) {
     let named = |commands: &[Command], name: &str| {
         let mut found = commands
             .iter()
@@ -199,8 +202,10 @@ fn only_wait(worker: &WorkerDefinition, commands: &[Command], at: usize) -> Opti
 }
 
 struct Finder<'a> {
-    /// What this worker did and another one of its script does now, or the reverse.
-    left: Option<String>,
+    /// Of the old program, and of the new one.
+    others: (Others, Others),
+    /// The pairs that the author has given.
+    placed: Vec<(usize, usize)>,
     old: Side<'a>,
     new: Side<'a>,
     before: Vec<Command>,
@@ -212,12 +217,12 @@ struct Finder<'a> {
 }
 
 impl Finder<'_> {
-    fn places(&self) -> Vec<(u32, Place)> {
+    fn places(&self, guards: &mut Vec<Guard>) -> Vec<(u32, Place)> {
         let instructions = self.old.1.code.instructions.iter().enumerate();
         let rests = instructions.filter_map(|(at, instruction)| {
             let at = at as u32;
             let command = self.rests_in(at, instruction)?;
-            let place = self.place(command, at);
+            let place = self.place(command, at, guards);
             Some((at, place.unwrap_or_else(Place::Stays)))
         });
         rests.collect()
@@ -278,56 +283,62 @@ impl Finder<'_> {
         }
     }
 
-    fn place(&self, row: usize, at: u32) -> Result<Place, Stays> {
+    fn place(&self, row: usize, at: u32, guards: &mut Vec<Guard>) -> Result<Place, Stays> {
         let column = self.pairs[row].ok_or(Stays::Gone)?;
-        if !self.accepted.order {
-            self.keeps_order(row, column)?;
-        }
         let instruction = steps::rests_at(self.new.1, &self.after[column]).ok_or(Stays::Gone)?;
         let blocks = self.blocks(at, instruction)?;
-        self.keeps_keys(&blocks, column)?;
+        let comparison = self.comparison((row, at), column, &blocks);
+        let guarded = proof::check(&comparison, self.accepted)?.into_iter();
+        guards.extend(guarded.map(|(attempt, why)| Guard {
+            instruction: at,
+            attempt,
+            why,
+        }));
         Ok(Place::Moves {
             instruction,
             blocks,
         })
     }
 
-    /// Nothing that was done comes again, and nothing that was to come is left out.
-    fn keeps_order(&self, row: usize, column: usize) -> Result<(), Stays> {
-        if let Some(step) = &self.left {
-            return Err(Stays::Around(step.clone()));
-        }
-        let order = Order {
-            before: &self.before,
-            after: &self.after,
+    fn comparison(
+        &self,
+        (row, at): (usize, u32),
+        column: usize,
+        blocks: &[(BlockIndex, Origin)],
+    ) -> Comparison<'_> {
+        let (old, new) = (self.old.1, self.new.1);
+        let kept: Vec<_> = blocks
+            .iter()
+            .map(|(block, origin)| (*block, origin.old()))
+            .collect();
+        let is_kept = |block: &BlockIndex| kept.iter().any(|(_, was)| *was == Some(*block));
+        let open = old.code.blocks_around(&old.layout, at).into_iter();
+        let is_converted = |(block, was): &(BlockIndex, Option<BlockIndex>)| {
+            was.is_some_and(|was| old.code.state_version(was).0 != new.code.state_version(*block).0)
+        };
+        Comparison {
+            converts_state: kept.iter().any(is_converted),
+            old: View {
+                program: self.old.0,
+                worker: old,
+                commands: &self.before,
+                others: &self.others.0,
+                position: row,
+                open: open
+                    .map(|block| (block, Some(block).filter(is_kept)))
+                    .collect(),
+            },
+            new: View {
+                program: self.new.0,
+                worker: new,
+                commands: &self.after,
+                others: &self.others.1,
+                position: column,
+                open: kept,
+            },
             pairs: &self.pairs,
-            workers: (self.old.1, self.new.1),
-        };
-        order.keep(row, column)
-    }
-
-    /// An attempt that is tried again from now on repeats what was done in it. Services know that by the message that
-    /// came before; they would take it for something new where another message was taken meanwhile.
-    fn keeps_keys(&self, blocks: &[(BlockIndex, Origin)], column: usize) -> Result<(), Stays> {
-        let repeats = |block: Option<&Block>| {
-            let kind = block.map(|block| &block.kind);
-            matches!(kind, Some(BlockKind::Attempt { retry: Some(_), .. }))
-        };
-        let is_new = |(block, origin): &&(BlockIndex, Origin)| {
-            let before = origin.old().and_then(|old| self.old_block(old));
-            repeats(self.new_block(*block)) && !repeats(before)
-        };
-        for (block, _) in blocks.iter().filter(is_new) {
-            let start = self.new_block(*block).map_or(0, |block| block.start);
-            let mut inside = self.after[..column]
-                .iter()
-                .filter(|command| command.at >= start);
-            let has_asked = inside.any(|command| command.asks);
-            if has_asked && inside.any(|command| command.kind == Kind::Await) {
-                return Err(Stays::Attempt);
-            }
+            placed: &self.placed,
         }
-        Ok(())
     }
 
     /// The blocks around a place of the new program, each with where its value comes from.

@@ -3,7 +3,7 @@
 //! Before it: a plan, and why workers stay. After it: people. Leaves to others: whether the remedy is right.
 
 use super::commands::{Command, commands};
-use super::{Plan, Stays, line_of};
+use super::{Accepted, Plan, Stays};
 use crate::program::Program;
 
 /// Waits that are named of those that look alike.
@@ -28,7 +28,16 @@ impl Plan {
                 "raise its `version`, with `migrate` where old values do not fit; or keep them as they are: --accept shape"
             }
             Stays::Later(_) => "or keep it as it is: --accept shape",
-            Stays::Attempt => "deploy again when the attempt is over",
+            Stays::Ambiguous { old: from, .. } => {
+                return Some(format!(
+                    "if it is another step, say where the old one is now: --place {}=LINE, or name both with `as`; if it has moved: --accept order",
+                    short(old, from)
+                ));
+            }
+            Stays::Attempt | Stays::NewKey { .. } => {
+                "deploy again when the attempt is over; if the request may be repeated: --accept keys"
+            }
+            Stays::UndoNotRecorded(_) => "if these runs need not undo that step: --accept undo",
             Stays::Inside(_) | Stays::Branches | Stays::Undo => {
                 "deploy again when it is past this wait, or begin it anew: --restart"
             }
@@ -37,12 +46,23 @@ impl Plan {
         Some(remedy.to_owned())
     }
 
+    /// Whether a deploy accepts a pair, and can move the runs at a line with it, perhaps after an `--accept`.
+    fn helps(&self, old: &Program, new: &Program, at: &str, pair: &str) -> bool {
+        let plan = pair.parse().ok().and_then(|pair| {
+            Plan::placed(old, new, &self.worker, Accepted::default(), &[pair]).ok()
+        });
+        let waits = plan.map(|plan| plan.waits(old, new)).unwrap_or_default();
+        waits.iter().any(|(line, to)| {
+            line == at && to.as_ref().err().is_none_or(|why| why.word().is_some())
+        })
+    }
+
     /// Which waits of the new program a wait may be now.
     fn other_waits(&self, old: &Program, new: &Program, at: &str) -> Option<String> {
         let (before, after) = (old.worker(&self.worker)?, new.worker(&self.worker)?);
         let waits = |command: &Command| command.kind.waits();
         let mut was = commands(old, before);
-        was.retain(|command| waits(command) && line_of(old, before, command.at) == at);
+        was.retain(|command| waits(command) && old.line_of(before, command.at) == at);
         let is_alike = |command: &Command| {
             was.iter().any(|old| {
                 let is_same_inside = old.inside != 0 && old.inside == command.inside;
@@ -54,14 +74,19 @@ impl Plan {
             .iter()
             .filter(|command| waits(command) && is_alike(command));
         let mut alike: Vec<String> = alike
-            .map(|command| line_of(new, after, command.at))
+            .map(|command| new.line_of(after, command.at))
             .collect();
         alike.dedup();
         let from = short(old, at);
+        let has_lookalikes = !alike.is_empty();
+        alike.retain(|to| self.helps(old, new, at, &format!("{from}={}", short(new, to))));
         let mut pairs = alike
             .iter()
             .map(|to| format!("--place {from}={}", short(new, to)));
         Some(match alike.as_slice() {
+            [] if has_lookalikes => {
+                "no wait that looks alike can take over: deploy again when it is past this wait, or --restart".to_owned()
+            }
             [] => {
                 format!("say which wait it is now: --place {from}=LINE; or begin anew: --restart")
             }

@@ -10,10 +10,10 @@ pub enum Stays {
     #[error("no wait in the new script is an unambiguous match")]
     Gone,
     /// A step stood before the wait, and now stands behind it.
-    #[error("{0} stood before this wait and now stands behind it: it would come a second time")]
+    #[error("{0} has moved from before this wait to after it, and would run twice")]
     Again(String),
     /// A step stood behind the wait, and now stands before it.
-    #[error("{0} stood behind this wait and now stands before it: it would be left out")]
+    #[error("{0} has moved from after this wait to before it, and would be skipped")]
     Never(String),
     /// A state that is open has no partner.
     #[error("the new script has no place for {0}")]
@@ -36,9 +36,7 @@ pub enum Stays {
     #[error("a step that it may have to undo is undone in another place")]
     Undo,
     /// A try that may be repeated has asked services.
-    #[error(
-        "the `attempt` around it would now repeat what services were asked before: they would not know it again"
-    )]
+    #[error("the new `attempt` around it would repeat earlier requests under new idempotency keys")]
     Attempt,
     /// The worker and the new program do not fit together.
     #[error("it does not fit the new program: {0}")]
@@ -53,9 +51,32 @@ pub enum Stays {
     Later(String),
     /// A step stood inside a loop, a branch or another worker, and now stands around it, or the reverse.
     #[error(
-        "{0} has left a loop, a branch or another worker, or has come into it: it may have been done already"
+        "{0} has moved into or out of a loop, a branch, an undo or another worker, and may have run already"
     )]
     Around(String),
+    /// An old step and a new one elsewhere may be the same step, edited and moved.
+    #[error("{step} at {old} may now be the one at {new}: it could run twice, or be skipped")]
+    Ambiguous {
+        /// What the old step does.
+        step: String,
+        /// Its line in the old program.
+        old: String,
+        /// The line of the other step in the new program.
+        new: String,
+    },
+    /// A request that may have been sent would be repeated under another idempotency key.
+    #[error("a retry would send {step} at {at} again under a new idempotency key")]
+    NewKey {
+        /// What the step does.
+        step: String,
+        /// Its line in the old program.
+        at: String,
+    },
+    /// A step that the run has passed has an undo now, at this line.
+    #[error(
+        "the undo at {0} is new, and would not undo the step that this run has already performed"
+    )]
+    UndoNotRecorded(String),
 }
 
 impl Stays {
@@ -63,7 +84,11 @@ impl Stays {
     #[must_use]
     pub fn word(&self) -> Option<&'static str> {
         match self {
-            Stays::Again(_) | Stays::Never(_) | Stays::Around(_) => Some("order"),
+            Stays::Again(_) | Stays::Never(_) | Stays::Around(_) | Stays::Ambiguous { .. } => {
+                Some("order")
+            }
+            Stays::Attempt | Stays::NewKey { .. } => Some("keys"),
+            Stays::UndoNotRecorded(_) => Some("undo"),
             Stays::Lost(_) | Stays::Unclear(_) => Some("lost"),
             Stays::Shape(_) | Stays::Later(_) => Some("shape"),
             _ => None,

@@ -418,6 +418,9 @@ impl Writer<'_> {
             Some(Operand::Step { message, key }) => {
                 format!("{} as step {}", self.operand(*message), self.operand(*key))
             }
+            Some(Operand::Named { message, name }) => {
+                format!("{} named {name:?}", self.operand(*message))
+            }
             Some(Operand::Array(items)) => format!("[{}]", list(items)),
             Some(Operand::Object(pairs)) => {
                 let pairs = pairs

@@ -8,7 +8,7 @@ pub(crate) mod disassemble;
 use crate::bytecode::Code;
 use crate::bytecode::verify::VerifyError;
 use crate::commands::code::{ControlCode, Layout};
-use crate::commands::instruction::{BlockIndex, Handle, Operand, WorkerIndex};
+use crate::commands::instruction::{BlockIndex, Handle, Instruction, Operand, WorkerIndex};
 use crate::commands::options::WorkerOptions;
 use crate::commands::verify;
 use crate::data::Data;
@@ -229,6 +229,61 @@ impl Program {
             .iter()
             .position(|worker| worker.name == name)
             .map(|index| WorkerIndex(index as u32))
+    }
+
+    /// Where an instruction of a worker comes from, as `FILE:LINE`.
+    pub(crate) fn line_of(&self, worker: &WorkerDefinition, instruction: u32) -> String {
+        let span = worker.code.spans.get(instruction as usize);
+        let place = span.and_then(|span| self.sources().locate(span.start));
+        place.map_or_else(String::new, |(source, position)| {
+            format!("{}:{}", source.name, position.line)
+        })
+    }
+
+    /// Whether an instruction may send to a service: to a name that is no worker of the program, or to a computed address.
+    pub(crate) fn may_ask_service(
+        &self,
+        worker: &WorkerDefinition,
+        instruction: &Instruction,
+    ) -> bool {
+        let (Instruction::ActorSend { target, .. } | Instruction::ActorCall { target, .. }) =
+            instruction
+        else {
+            return false;
+        };
+        match worker.code.operands.get(target.0 as usize) {
+            Some(Operand::Value(Data::Address(to))) => {
+                to.key.is_none() && self.worker(&to.name).is_none()
+            }
+            Some(
+                Operand::Myself
+                | Operand::Outbox
+                | Operand::Child(_)
+                | Operand::Sender(_)
+                | Operand::Keyed { .. }
+                | Operand::Gate,
+            ) => false,
+            _ => true,
+        }
+    }
+
+    /// Whether a worker has an undo, or awaits the result of one that has.
+    pub(crate) fn may_undo(&self, name: &str) -> bool {
+        let mut workers: Vec<WorkerIndex> = self.index_of(name).into_iter().collect();
+        let mut next = 0;
+        while let Some(worker) = workers.get(next).and_then(|index| self.definition(*index)) {
+            for instruction in &worker.code.instructions {
+                match instruction {
+                    Instruction::UndoRecord { .. } => return true,
+                    Instruction::ActorRun { worker, .. } if !workers.contains(worker) => {
+                        workers.push(*worker)
+                    }
+                    _ => {}
+                }
+            }
+            next += 1;
+        }
+        false
     }
 
     /// Names that the scripts send to and that are no workers of the program, in the order of first use.

@@ -132,6 +132,11 @@ fn check_wait(worker: &Worker, branch: &Branch, definition: &WorkerDefinition) -
             Wait::Branches,
         )
         | (Phase::Waiting, _, Wait::GivenUp) => true,
+        (Phase::Waiting, _, Wait::Ready) => !branch.cancelled.is_empty(),
+        (Phase::Waiting, _, Wait::Ending(leaving)) => {
+            check_leaving(leaving)?;
+            branch.parent.is_none() && !branch.cancelled.is_empty()
+        }
         (
             Phase::Waiting,
             Instruction::ParallelJoin { .. } | Instruction::ItemsJoin { .. },
@@ -225,7 +230,7 @@ fn check_undos(branch: &Branch, definition: &WorkerDefinition, state_bytes: &mut
     let kind = |block: &BlockIndex| blocks.get(block.0 as usize).map(|block| &block.kind);
     let mut total = 0;
     let mut depth = 0;
-    for undo in &branch.undos {
+    for (index, undo) in branch.undos.iter().enumerate() {
         let open = branch.frames.iter().position(|frame| *frame == undo.saga);
         let open = open.filter(|open| *open >= depth);
         depth = open.ok_or(unfit("an undo belongs to a saga that is not open"))?;
@@ -239,7 +244,9 @@ fn check_undos(branch: &Branch, definition: &WorkerDefinition, state_bytes: &mut
         if !inside.eq(undo.frames.iter()) {
             return Err(unfit("an undo has other blocks around it"));
         }
-        check_values(&undo.frames, &undo.stack, blocks, &mut 0)?;
+        let values = undo.values(&branch.undos[..index]);
+        let values = values.ok_or(unfit("an undo refers to a value that is not there"))?;
+        check_values(&undo.frames, &values, blocks, &mut 0)?;
         total += Undo::own_bytes(&undo.frames, &undo.stack);
         if undo.total_bytes != total {
             return Err(unfit("an undo has another size"));

@@ -5,7 +5,9 @@
 //! value of the wrong kind.
 
 mod check;
+mod extension;
 pub(crate) use check::check;
+pub(crate) use extension::Extension;
 
 use std::borrow::Cow;
 
@@ -25,6 +27,9 @@ const WITH_REQUESTS: u8 = 3;
 
 /// The same, of a worker that has taken another program. Behind that it says under which numbers services know its places.
 const WITH_PLACES: u8 = 4;
+
+/// The same, followed by an [`Extension`].
+const WITH_EXTENSION: u8 = 5;
 
 /// Why bytes are not a worker of a program.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -86,7 +91,9 @@ impl Worker {
         };
         let asked: Vec<&Asked> = self.branches.iter().map(|branch| &branch.asked).collect();
         let has_asked = asked.iter().any(|asked| **asked != Asked::default());
+        let extension = Extension::of(&self.branches, self.sagas.as_deref());
         let version = match (has_asked, self.places.is_empty()) {
+            _ if !extension.is_empty() => WITH_EXTENSION,
             (_, false) => WITH_PLACES,
             (true, true) => WITH_REQUESTS,
             (false, true) => SNAPSHOT_VERSION,
@@ -94,6 +101,7 @@ impl Worker {
         let mut bytes = Vec::with_capacity(USUAL_BYTES);
         bytes.push(version);
         let encoded = postcard::to_extend(&stored, bytes).and_then(|bytes| match version {
+            WITH_EXTENSION => postcard::to_extend(&(&asked, &self.places, &extension), bytes),
             WITH_PLACES => postcard::to_extend(&(&asked, &self.places), bytes),
             WITH_REQUESTS => postcard::to_extend(&asked, bytes),
             _ => Ok(bytes),
@@ -110,7 +118,7 @@ impl Worker {
         let Some((version, content)) = bytes.split_first() else {
             return Err(SnapshotError::Malformed("there are no bytes".to_owned()));
         };
-        if !matches!(*version, SNAPSHOT_VERSION | WITH_REQUESTS | WITH_PLACES) {
+        if !matches!(*version, SNAPSHOT_VERSION..=WITH_EXTENSION) {
             return Err(SnapshotError::Version { found: *version });
         }
         let decoded = postcard::take_from_bytes::<Stored<'_>>(content);
@@ -120,8 +128,12 @@ impl Worker {
         if *version != SNAPSHOT_VERSION {
             (asked, rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
         }
-        if *version == WITH_PLACES {
+        if *version >= WITH_PLACES {
             (places, rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
+        }
+        let mut extension = Extension::default();
+        if *version == WITH_EXTENSION {
+            (extension, rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
         }
         if !rest.is_empty() {
             return Err(SnapshotError::Malformed(
@@ -139,6 +151,9 @@ impl Worker {
         for (branch, asked) in worker.branches.iter_mut().zip(asked) {
             branch.asked = asked;
         }
+        let unfit = SnapshotError::Unfit("its extension is for other branches");
+        extension.restore(&mut worker.branches).ok_or(unfit)?;
+        worker.sagas = extension.sagas.map(|sagas| Box::new(sagas.into_owned()));
         check::check(&worker, program, limits)?;
         Ok(worker)
     }
@@ -157,5 +172,6 @@ fn restore(stored: Stored<'_>) -> Worker {
         calls: stored.calls,
         step: stored.step,
         places: Vec::new(),
+        sagas: None,
     }
 }

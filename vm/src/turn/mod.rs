@@ -124,6 +124,9 @@ pub struct Turn {
     pub offers_again: bool,
     /// Of a worker with labels: the last value of its outermost state, where the turn has left the block.
     pub left: Option<Data>,
+    /// Whether the worker now differs from what semantics before version 4 would have made of it, even if the effects
+    /// are the same. History records this, so that a replay applies the rules that were in force.
+    pub needs_fourth: bool,
 }
 
 /// Mostly none, or that a message was dropped.
@@ -243,7 +246,6 @@ impl Effect {
         }
     }
 
-    /// Whether it is about what a wait waits for.
     /// Whether it tells a service that nobody waits for its answer.
     fn withdraws(&self) -> bool {
         matches!(
@@ -255,6 +257,7 @@ impl Effect {
         )
     }
 
+    /// Whether it is about what a wait waits for.
     fn is_about_waits(&self) -> bool {
         matches!(
             self,
@@ -277,6 +280,8 @@ pub enum Note {
     Late,
     /// A line written by `console.log`.
     Console(String),
+    /// A side effect that the turn has left in doubt.
+    Unresolved(String),
 }
 
 /// What a turn used of its limits.
@@ -323,14 +328,15 @@ pub(crate) fn turn_by(
     };
     let host = RunHost::new(worker, context);
     let memory = program.spare.take();
-    let (end, left, (mut effects, notes, used, changes)) = {
+    let (end, left, (mut effects, notes, used, changes), needs_fourth) = {
         let definition = (program, definition);
         let mut run = control::Run::new(definition, worker, &host, context, &memory);
         let end = run.give(input).and_then(|end| match end {
             Some(end) => Ok(end),
             None => run_all(&mut run),
         });
-        (end, run.left.take(), run.finish())
+        let end = end.and_then(|end| run.conclude(end));
+        (end, run.left.take(), run.finish(), run.needs_fourth)
     };
     program.spare.give_back(memory);
     let end = match end {
@@ -378,6 +384,7 @@ pub(crate) fn turn_by(
         used,
         offers_again,
         left,
+        needs_fourth,
     }
 }
 
@@ -389,6 +396,17 @@ fn keep_waits(effects: &mut Vec<Effect>, (worker, after): (&Worker, &[Branch]), 
         None => !effect.is_about_waits(),
     });
     if restarts {
+        let cancelled = after.iter().flat_map(|branch| &branch.cancelled);
+        for (_, child) in cancelled.filter(|(number, _)| {
+            worker.calls_child(CallId {
+                run: worker.identity.run,
+                number: *number,
+            })
+        }) {
+            effects.retain(
+                |effect| !matches!(effect, Effect::Cancel { target, .. } if target == child),
+            );
+        }
         let run = worker.identity.run;
         let is_new = |number| !worker.calls_child(CallId { run, number });
         let new = awaited(after).filter(|(number, _)| is_new(*number));
@@ -405,5 +423,6 @@ fn without_effects(outcome: Outcome, used: Used) -> Turn {
         used,
         offers_again: false,
         left: None,
+        needs_fourth: false,
     }
 }

@@ -332,6 +332,19 @@ pub(crate) fn own_key(worker: &Address, key: &str) -> StepKey {
     StepKey(hash(b"own", &[worker.as_bytes(), key.as_bytes()]))
 }
 
+/// The key of a step that has been undone so many times.
+pub(crate) fn renewed_key(key: StepKey, generation: u32) -> StepKey {
+    match generation {
+        0 => key,
+        _ => StepKey(hash(b"renewed", &[&key.0, &generation.to_le_bytes()])),
+    }
+}
+
+/// The scope of one item of a loop that stands in `outer`.
+pub(crate) fn scope_of(outer: [u8; 16], item: &[u8]) -> [u8; 16] {
+    hash(b"scope", &[&outer, item])
+}
+
 fn hash(what: &[u8], parts: &[&[u8]]) -> [u8; 16] {
     let mut hasher = blake3::Hasher::new_derive_key("troupe steps 1");
     for part in [what].iter().chain(parts) {

@@ -7,6 +7,9 @@ mod asked;
 mod calls;
 mod key;
 mod questions;
+mod renewals;
+mod undos;
+mod unresolved;
 
 use std::collections::BTreeSet;
 
@@ -21,13 +24,17 @@ use crate::source::{Position, Source};
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
-pub(crate) use asked::{Asked, OpenCall, number_of, own_key};
+pub(crate) use asked::{Asked, OpenCall, number_of, own_key, renewed_key, scope_of};
 pub use calls::{
     CallId, GATE_PREFIX, Intent, OUTBOX_PREFIX, StepKey, Target, Terms, may_pass, outbox_of,
 };
 pub(crate) use calls::{gate_of, is_outbox_of};
 pub(crate) use key::child_key;
 pub use key::key_text;
+pub(crate) use renewals::{Renewals, Scope};
+pub(crate) use undos::Undo;
+pub(crate) use unresolved::Site;
+pub use unresolved::{Unresolved, UnresolvedKind};
 
 /// Who an instance is: its address, and the id of this run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,6 +85,15 @@ pub struct Worker {
     pub(crate) step: u64,
     /// Places in the script, ascending, that services know under other numbers: from before it took this program.
     pub(crate) places: Vec<(u32, u32)>,
+    /// None unless a saga has undone steps or left some in doubt.
+    pub(crate) sagas: Option<Box<SagaRecords>>,
+}
+
+/// What a run keeps about its sagas besides their undos.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct SagaRecords {
+    pub(crate) renewals: Renewals,
+    pub(crate) unresolved: Vec<Unresolved>,
 }
 
 /// Where a run is in its life.
@@ -109,6 +125,10 @@ pub(crate) struct Branch {
     /// What it has asked of services. Snapshots keep it behind everything else.
     #[serde(skip)]
     pub(crate) asked: Asked,
+    /// The cancelled children that must end before it continues, with the numbers of their calls. Snapshots store them in
+    /// their extension.
+    #[serde(skip)]
+    pub(crate) cancelled: Vec<(u64, Address)>,
 }
 
 impl Clone for Branch {
@@ -122,6 +142,7 @@ impl Clone for Branch {
             undos: self.undos.clone(),
             parent: self.parent,
             asked: self.asked.clone(),
+            cancelled: self.cancelled.clone(),
         }
     }
 }
@@ -139,30 +160,6 @@ impl Branch {
         let undos = self.undos.last().map_or(0, |undo| undo.total_bytes);
         let slots = self.stack.iter();
         slots.fold(undos, |sum, slot| sum + slot.kept_bytes())
-    }
-}
-
-/// How to undo a step of a saga.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Undo {
-    pub(crate) saga: BlockIndex,
-    /// The commands that undo it.
-    pub(crate) block: BlockIndex,
-    /// The blocks between the saga and these commands, outermost first, as they were open.
-    pub(crate) frames: Vec<BlockIndex>,
-    /// What they kept.
-    pub(crate) stack: Vec<Slot>,
-    /// What this undo and all before it in its branch count for in the limit of a worker's state.
-    pub(crate) total_bytes: u64,
-}
-
-impl Undo {
-    /// What an undo counts for by itself.
-    pub(crate) fn own_bytes(frames: &[BlockIndex], stack: &[Slot]) -> u64 {
-        const UNDO_BYTES: u64 = 64;
-        const FRAME_BYTES: u64 = 8;
-        let slots = stack.iter().map(Slot::size_bytes);
-        UNDO_BYTES + FRAME_BYTES * frames.len() as u64 + slots.sum::<u64>()
     }
 }
 
@@ -191,6 +188,8 @@ pub(crate) enum Wait {
     Undone(Box<Leaving>),
     /// Nothing: it was given up. Its sagas undo what they did when its turn has come.
     GivenUp,
+    /// Its cancelled children. The run then ends with this result or failure.
+    Ending(Box<Leaving>),
 }
 
 /// How a branch goes on when those that it has given up have undone what they did.
@@ -235,16 +234,19 @@ impl Wait {
     pub(crate) fn is_for_input(&self) -> bool {
         !matches!(
             self,
-            Wait::Ready | Wait::Branches | Wait::Undone(_) | Wait::GivenUp
+            Wait::Ready | Wait::Branches | Wait::Undone(_) | Wait::GivenUp | Wait::Ending(_)
         )
     }
 
     /// The timer that ends the wait, where there is one.
     pub(crate) fn timer(&self) -> Option<u64> {
         match self {
-            Wait::Ready | Wait::Branches | Wait::Sources(_) | Wait::Undone(_) | Wait::GivenUp => {
-                None
-            }
+            Wait::Ready
+            | Wait::Branches
+            | Wait::Sources(_)
+            | Wait::Undone(_)
+            | Wait::GivenUp
+            | Wait::Ending(_) => None,
             Wait::Message { timer } | Wait::Reply { timer, .. } | Wait::Value { timer, .. } => {
                 *timer
             }
@@ -307,6 +309,14 @@ pub(crate) enum Slot {
         call: u64,
         end: Option<Data>,
     },
+    /// Only in an undo: the value at the same position of an earlier undo of the branch.
+    Shared {
+        undo: u32,
+        /// Of a loop: the item that it had come to.
+        item: u32,
+        /// Whether it is a state that has changed since, which the undo does not read.
+        is_stale: bool,
+    },
 }
 
 impl Slot {
@@ -320,7 +330,10 @@ impl Slot {
             | Slot::Called { child: value, .. }
             | Slot::Item { value, .. }
             | Slot::Failure(value) => u64::from(value.shape().byte_count),
-            Slot::Attempt { .. } | Slot::Saga { .. } | Slot::Results { .. } => 0,
+            Slot::Attempt { .. }
+            | Slot::Saga { .. }
+            | Slot::Results { .. }
+            | Slot::Shared { .. } => 0,
         }
     }
 
@@ -433,6 +446,7 @@ impl Worker {
             calls: 0,
             step: 0,
             places: Vec::new(),
+            sagas: None,
         })
     }
 
@@ -505,10 +519,17 @@ impl Worker {
         matches!(target, Some(Operand::Gate)) && matches!(branch.wait, Wait::Reply { .. })
     }
 
-    /// Whether it undoes what a saga did.
+    /// Whether it is undoing the steps of a saga, or waits for a cancelled child that is.
     pub fn undoes(&self) -> bool {
         let mut slots = self.branches.iter().flat_map(|branch| &branch.stack);
         slots.any(|slot| matches!(slot, Slot::Saga { failure: Some(_) }))
+            || self.cancelled_children().next().is_some()
+    }
+
+    /// The cancelled children whose ends it waits for, with the numbers of their calls.
+    pub(crate) fn cancelled_children(&self) -> impl Iterator<Item = (u64, &Address)> {
+        let cancelled = self.branches.iter().flat_map(|branch| &branch.cancelled);
+        cancelled.map(|(call, child)| (*call, child))
     }
 
     /// The addresses that its last `most` children may have, the latest first: each is that of one of the workers which

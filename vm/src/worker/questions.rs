@@ -42,7 +42,8 @@ impl Worker {
                 Wait::Reply { call, .. } => Some(call.number),
                 _ => None,
             });
-        let children = awaited(&self.branches).map(|(number, _)| number);
+        let children = awaited(&self.branches).chain(self.cancelled_children());
+        let children = children.map(|(number, _)| number);
         let numbers = waits.chain(children);
         numbers.map(move |number| CallId { run, number })
     }
@@ -89,7 +90,8 @@ impl Worker {
             Read::Effect { service, .. } if !is_answered => Some((call, service)),
             _ => None,
         });
-        let children = awaited(&self.branches).map(|(number, child)| {
+        let children = awaited(&self.branches).chain(self.cancelled_children());
+        let children = children.map(|(number, child)| {
             let call = CallId { run, number };
             (call, child.clone())
         });

@@ -9,7 +9,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cluster::engine::{
-    Context, Effect, End, Engine, Input, Program, Ran, Run, Target, Thrown, WorkerFacts, script,
+    Context, Effect, End, Engine, Input, Program, Ran, Remarks, Run, Target, Thrown, WorkerFacts,
+    script,
 };
 use cluster::message::Body;
 use cluster::record::{Failure, KeptState, LabelsRecord};
@@ -281,6 +282,7 @@ fn waiting() -> Ran {
         late: false,
         offers_again: false,
         console: Vec::new(),
+        remarks: Remarks::default(),
         instructions: 0,
     }
 }

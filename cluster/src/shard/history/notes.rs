@@ -88,12 +88,23 @@ impl Records {
         given: &Given,
         outcome: &TurnOutcome,
     ) -> Result<(), ShardError> {
+        self.note_step(instance, given, outcome, Vec::new())
+    }
+
+    /// The same, with notes.
+    pub(crate) fn note_step(
+        &mut self,
+        instance: &mut Instance,
+        given: &Given,
+        outcome: &TurnOutcome,
+        notes: Vec<String>,
+    ) -> Result<(), ShardError> {
         let nothing = Performed {
             at: self.time_of_turn(),
             count: 0,
             hash: [0; 16],
         };
-        self.note_turn(instance, given, [0; 16], &nothing, outcome, Vec::new())?;
+        self.note_turn(instance, given, [0; 16], &nothing, outcome, notes)?;
         let record = &instance.record;
         let fate = MessageFate::Applied {
             run: record.run,

@@ -34,6 +34,18 @@ impl Workers {
         end: End,
         before: Option<Box<dyn Run>>,
     ) -> Result<(), ShardError> {
+        if let Some(thrown) = self.outbox.records.postponed_error(program, instance) {
+            return match end {
+                End::Kept | End::Waiting => {
+                    self.outbox.queue_wake(instance);
+                    Ok(())
+                }
+                _ => {
+                    self.outbox.records.tell_failed(instance, &thrown, None);
+                    self.end_run(instance, InstanceStatus::Failed, None, Some(&thrown))
+                }
+            };
+        }
         match end {
             End::Kept | End::Waiting => {
                 if !self.is_row_open(program, &instance.record) {
@@ -63,15 +75,8 @@ impl Workers {
                 let is_reply = matches!(given.input, TurnInput::Reply { .. });
                 let goes_on = Workers::rest_ms(program, instance, given).is_some()
                     && !self.gives_up(program, instance, &thrown);
-                // What a source told is no message of anybody: whoever reads it again is told again.
-                let is_told = matches!(given.input, TurnInput::Told { .. });
-                let message = given.as_message(&instance.record.address);
-                if let Some(message) = message.filter(|_| !(is_told || is_reply && goes_on)) {
-                    let message = Message { hops: 0, ..message };
-                    let step = Some(instance.record.step);
-                    self.outbox
-                        .records
-                        .dead_letter(message, thrown.failure.clone(), step)?;
+                if !(is_reply && goes_on) {
+                    self.outbox.records.reject_input(instance, given, &thrown)?;
                 }
                 self.go_on_after_throw(program, instance, given, thrown)
             }
@@ -168,6 +173,25 @@ impl Workers {
 }
 
 impl Records {
+    /// Makes a dead letter of the message whose turn threw.
+    pub(in crate::shard) fn reject_input(
+        &mut self,
+        instance: &Instance,
+        given: &Given,
+        thrown: &Thrown,
+    ) -> Result<(), ShardError> {
+        // What a source told is no message of anybody: whoever reads it again is told again.
+        let is_told = matches!(given.input, TurnInput::Told { .. });
+        let Some(message) = given
+            .as_message(&instance.record.address)
+            .filter(|_| !is_told)
+        else {
+            return Ok(());
+        };
+        let step = Some(instance.record.step);
+        self.dead_letter(Message { hops: 0, ..message }, thrown.failure.clone(), step)
+    }
+
     /// What waits for a cancelled run begins no other one: that would do again what was undone.
     pub(in crate::shard) fn refuse_mailbox(
         &mut self,

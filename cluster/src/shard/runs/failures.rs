@@ -216,6 +216,7 @@ impl Workers {
         let failures = instance.record.failures;
         self.outbox
             .refuse_held(&mut instance, "its run began anew")?;
+        self.outbox.note_replaced(&mut instance)?;
         self.cancel_timers(&mut instance);
         self.outbox.leave_sources(&mut instance)?;
         let record = &instance.record;

@@ -179,6 +179,7 @@ impl Workers {
         if instance.record.status == InstanceStatus::Running {
             self.outbox.load_run(&mut instance)?;
             self.outbox.refuse_held(&mut instance, "it was restarted")?;
+            self.outbox.note_replaced(&mut instance)?;
             self.cancel_timers(&mut instance);
             self.outbox.leave_sources(&mut instance)?;
             instance.record.snapshot = instance.run.take().map(|run| run.snapshot());

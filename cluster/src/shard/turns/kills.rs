@@ -8,7 +8,7 @@ use transport::{Address, Stamp};
 
 use crate::address::DEFAULT_KEY;
 use crate::message::{Cancel, Kill, Parcel};
-use crate::record::{Failure, InstanceStatus, MessageFate, TurnInput, TurnOutcome};
+use crate::record::{Failure, InstanceStatus, MessageFate, TurnInput};
 use crate::shard::state::timers::TimerKind;
 use crate::shard::turns::turn::Given;
 use crate::shard::{Outbox, ShardError, Workers};
@@ -37,9 +37,7 @@ impl Workers {
         instance.record.cause = kill.stamp.clone();
         self.outbox.refuse_held(&mut instance, "it was killed")?;
         let given = Given::input(kill.stamp, TurnInput::Kill { from: kill.from });
-        self.outbox
-            .records
-            .note_without_turn(&mut instance, &given, &TurnOutcome::Killed)?;
+        self.outbox.note_kill(&mut instance, &given)?;
         self.end_run(&mut instance, InstanceStatus::Killed, None, None)?;
         self.hot.put(place, instance, true);
         Ok(())
@@ -99,9 +97,8 @@ impl Workers {
         record.step += 1;
         record.cause = stamp.clone();
         let given = Given::input(stamp, TurnInput::Kill { from: None });
-        let records = &mut self.outbox.records;
-        records.note_without_turn(&mut instance, &given, &TurnOutcome::Killed)?;
-        records.refuse_mailbox(&mut instance)?;
+        self.outbox.note_kill(&mut instance, &given)?;
+        self.outbox.records.refuse_mailbox(&mut instance)?;
         self.outbox.refuse_held(&mut instance, "it was cancelled")?;
         let what = "the run was cancelled, and its time was over before all was undone";
         let thrown = Failure::new(vm::CANCELLED, what).into();

@@ -149,24 +149,24 @@ impl Workers {
         self.outbox.records.tell_notes(&instance, given, &ran);
         let records = &self.outbox.records;
         let open = records.left_open(&instance, questions, given, &ran);
-        let effects = std::mem::take(&mut ran.effects);
-        let done = self.perform(&mut instance, given, effects)?;
-        let outcome = outcome_of(&ran);
-        self.outbox
-            .records
-            .note_turn(&mut instance, given, seed, &done, &outcome, ran.console)?;
-        if self.outbox.records.observed {
-            let is_message = matches!(given.input, TurnInput::Message { .. });
-            self.outbox.records.actions.push(Action::Turn(TurnNews {
-                is_dead_letter: is_message && matches!(outcome, TurnOutcome::Trapped(_)),
-                instance: instance.record.address.clone(),
-                run: instance.record.run,
-                step: instance.record.step,
-                stamp: given.stamp.clone(),
-                outcome,
-                instructions: ran.instructions,
-                time_ms: self.outbox.records.now_ms,
-            }));
+        let must_undo = !restarts && self.outbox.records.must_undo(&instance, given, &ran);
+        let is_cut_off = match ran.end {
+            End::Trapped(_) => !restarts && !must_undo,
+            End::KilledSelf => true,
+            _ => false,
+        };
+        if is_cut_off {
+            ran.remarks
+                .unresolved
+                .extend(self.outbox.records.abandoned(&instance));
+        }
+        self.record_turn(&mut instance, given, seed, &mut ran)?;
+        if must_undo && let End::Trapped(thrown) = ran.end {
+            self.outbox
+                .records
+                .reject_input(&instance, given, &thrown)?;
+            let cancel = self.outbox.records.cancel_after(&mut instance, thrown);
+            return self.turn(place, instance, &cancel);
         }
         let failures = instance.record.failures;
         self.after_turn(&program, &mut instance, given, ran.end, before)?;
@@ -185,6 +185,37 @@ impl Workers {
             self.tell_readers(&instance, &**run, &given.stamp, given.hops)?;
         }
         self.hot.put(place, instance, true);
+        Ok(())
+    }
+
+    /// Performs the effects of a turn, and adds it to history.
+    fn record_turn(
+        &mut self,
+        instance: &mut Instance,
+        given: &Given,
+        seed: [u8; 16],
+        ran: &mut Ran,
+    ) -> Result<(), ShardError> {
+        let mut done = self.perform(instance, given, std::mem::take(&mut ran.effects))?;
+        done.hash = ran.remarks.mark(done.hash);
+        let outcome = outcome_of(ran);
+        let mut notes = std::mem::take(&mut ran.console);
+        notes.append(&mut ran.remarks.unresolved);
+        let records = &mut self.outbox.records;
+        records.note_turn(instance, given, seed, &done, &outcome, notes)?;
+        if records.observed {
+            let is_message = matches!(given.input, TurnInput::Message { .. });
+            records.actions.push(Action::Turn(TurnNews {
+                is_dead_letter: is_message && matches!(outcome, TurnOutcome::Trapped(_)),
+                instance: instance.record.address.clone(),
+                run: instance.record.run,
+                step: instance.record.step,
+                stamp: given.stamp.clone(),
+                outcome,
+                instructions: ran.instructions,
+                time_ms: records.now_ms,
+            }));
+        }
         Ok(())
     }
 }

@@ -89,8 +89,16 @@ impl Judged {
             return all.push(self);
         };
         known.instances += self.instances;
-        let room = EXAMPLES.saturating_sub(known.examples.len());
-        known.examples.extend(self.examples.into_iter().take(room));
+        // The states belong to the first example, which must be one that changes if any does.
+        let at = match known.states.is_none() && self.states.is_some() {
+            true => {
+                known.states = self.states;
+                0
+            }
+            false => known.examples.len(),
+        };
+        known.examples.splice(at..at, self.examples);
+        known.examples.truncate(EXAMPLES);
     }
 }
 

@@ -178,6 +178,8 @@ pub fn accepted(words: &[Accept]) -> Accepted {
         order: words.contains(&Accept::Order),
         lost: words.contains(&Accept::Lost),
         shape: words.contains(&Accept::Shape),
+        keys: words.contains(&Accept::Keys),
+        undo: words.contains(&Accept::Undo),
         back: false,
     }
 }

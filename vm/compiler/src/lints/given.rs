@@ -131,6 +131,7 @@ fn readers(operand: &Operand) -> Vec<(FunctionId, Vec<bool>)> {
             Operand::Array(items) => open.extend(items),
             Operand::Object(pairs) => open.extend(pairs.iter().map(|(_, value)| value)),
             Operand::Keyed { key: inner, .. } | Operand::Duration(inner) => open.push(inner),
+            Operand::Named { message, .. } => open.push(message),
             Operand::Step { message, key } => open.extend([&**message, &**key]),
             _ => {}
         }

@@ -48,6 +48,10 @@ impl Assembler<'_> {
                 message: self.operand(message, span)?,
                 key: self.operand(key, span)?,
             },
+            Operand::Named { message, name } => Flat::Named {
+                message: self.operand(message, span)?,
+                name: name.clone(),
+            },
             Operand::Array(items) => Flat::Array(self.all(items, span)?),
             Operand::Object(properties) => {
                 let pairs = properties

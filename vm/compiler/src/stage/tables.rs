@@ -276,14 +276,20 @@ pub(super) enum Recipe {
     Object(Vec<(Text, Recipe)>),
     /// A message with the key that the script gives its step.
     Step(Box<(Recipe, Recipe)>),
+    /// A message with the name that `as` gives its command.
+    Named(Box<Recipe>, String),
 }
 
 impl Recipe {
-    /// A message, with the key of its step where the script gives one.
-    pub(super) fn in_step(self, key: Option<Recipe>) -> Recipe {
-        match key {
+    /// A message, with the key and the name of its step if the script gives them.
+    pub(super) fn in_step(self, key: Option<Recipe>, name: Option<String>) -> Recipe {
+        let message = match key {
             Some(key) => Recipe::Step(Box::new((self, key))),
             None => self,
+        };
+        match name {
+            Some(name) => Recipe::Named(Box::new(message), name),
+            None => message,
         }
     }
 }

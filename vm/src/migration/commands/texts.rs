@@ -48,7 +48,26 @@ impl Texts<'_> {
             }
             Operand::Duration(time) => format!("time {}", part(time)),
             Operand::Step { message, key } => format!("{} as {}", part(message), part(key)),
+            Operand::Named { message, .. } => part(message),
         }
+    }
+
+    /// Some fields of an object literal. None if the operand is anything else.
+    pub(super) fn fields(self, at: u32, operand: OperandIndex, names: &[&str]) -> Option<String> {
+        let operand = self.worker.code.operands.get(operand.0 as usize)?;
+        let fields = names.iter().map(|name| match operand {
+            Operand::Value(value @ Data::Object(_)) => {
+                Some(value.property(name).map(|field| self.value(field)))
+            }
+            Operand::Object(fields) => {
+                let field = fields.iter().find(|(key, _)| *key == **name);
+                Some(field.map(|(_, field)| self.operand(at, *field)))
+            }
+            _ => None,
+        });
+        fields
+            .collect::<Option<Vec<_>>>()
+            .map(|fields| format!("{fields:?}"))
     }
 
     /// A value that an open block keeps, by its kind and how many blocks of that kind stand between.

@@ -114,6 +114,7 @@ impl Run<'_> {
                 retry.backoff.rest_ms(call.attempts)
             }
             _ => {
+                self.report_unanswered("timed out");
                 self.withdraw(self.current);
                 return self.time_is_over(timeout.otherwise, TOO_LATE);
             }

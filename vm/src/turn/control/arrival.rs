@@ -31,7 +31,9 @@ impl Run<'_> {
     /// Makes the values of new blocks and of other versions, outermost first, and sets right what the branches wait for.
     pub(crate) fn arrive(&mut self, blocks: &[Unsettled]) -> Result<(), ScriptError> {
         let mut branches = self.next.branches.iter();
-        if branches.any(|branch| matches!(branch.wait, Wait::Undone(_))) {
+        if branches
+            .any(|branch| matches!(branch.wait, Wait::Undone(_)) || !branch.cancelled.is_empty())
+        {
             let what = "it undoes what branches did that were given up, and does so in its program";
             return Err(ScriptError::new(codes::CORRUPT_WORKER, what));
         }

@@ -6,7 +6,7 @@
 
 use super::{End, Run};
 use crate::codes;
-use crate::commands::instruction::{BlockIndex, BlockKind, Operand, OperandIndex, Retry, Timeout};
+use crate::commands::instruction::{BlockIndex, BlockKind, OperandIndex, Retry, Timeout};
 use crate::data::{Data, ErrorData};
 use crate::error::ScriptError;
 use crate::turn::Effect;
@@ -21,7 +21,7 @@ const RESTS_MAX: u32 = 1_000;
 const STEPS_OF_ROUNDS: usize = 16;
 
 /// The fields that make a request of `Http` what it is: its headers may hold a time, its `tag` anything.
-const HTTP_FIELDS: [&str; 4] = ["method", "url", "body", "base64"];
+pub(crate) const HTTP_FIELDS: [&str; 4] = ["method", "url", "body", "base64"];
 
 impl Run<'_> {
     /// The key that the script gives the step of a message.
@@ -30,11 +30,10 @@ impl Run<'_> {
         message: OperandIndex,
     ) -> Result<Option<StepKey>, ScriptError> {
         let definition = self.definition;
-        let operand = definition.code.operands.get(message.0 as usize);
-        let Some(Operand::Step { key, .. }) = operand else {
+        let Some(key) = definition.code.message_parts(message).key else {
             return Ok(None);
         };
-        let value = self.evaluate(*key)?;
+        let value = self.evaluate(key)?;
         let key = self.key(&value)?;
         Ok(Some(own_key(&self.identity.address, &key)))
     }
@@ -54,13 +53,15 @@ impl Run<'_> {
         if to.key.is_some() || self.program.worker(&to.name).is_some() {
             return None;
         }
-        if own.is_some() {
-            return own;
-        }
-        let place = self.known_place();
-        let worker = &self.identity.address;
-        let request = request_of(&to.name, message);
-        Some(self.branch_mut().asked.key(worker, place, &request))
+        let key = own.unwrap_or_else(|| {
+            let place = self.known_place();
+            let worker = &self.identity.address;
+            let request = request_of(&to.name, message);
+            let key = self.branch_mut().asked.key(worker, place, &request);
+            self.renewed(key, place)
+        });
+        self.last_request = Some((self.branch().instruction, key));
+        Some(key)
     }
 
     /// How a call wants to be asked for, where it may be for a service.
@@ -137,7 +138,8 @@ impl Run<'_> {
 
     /// The reply has come.
     pub(super) fn closes_call(&mut self) {
-        if self.branch().asked.call().is_some() {
+        if let Some(call) = self.branch().asked.call() {
+            self.last_request = Some((self.branch().instruction, call.terms.key));
             self.branch_mut().asked.end_call();
         }
     }
@@ -182,14 +184,6 @@ impl Run<'_> {
     pub(super) fn tries_again(&mut self, attempt: BlockIndex) {
         if self.input.is_some() {
             self.branch_mut().asked.try_again(attempt);
-        }
-    }
-
-    /// What was done is undone: whoever does it again takes other steps.
-    pub(super) fn undoes(&mut self) {
-        if self.input.is_some() {
-            let branches = self.next.branches.to_mut().iter_mut();
-            branches.for_each(|branch| branch.asked.undo());
         }
     }
 

@@ -64,7 +64,9 @@ impl Run<'_> {
         if !can_be_caught(&error) {
             return Err(error);
         }
-        match self.remedy(None, &error)? {
+        let remedy = self.remedy(None, &error)?;
+        self.report_failure(remedy.map(|(block, _)| block))?;
+        match remedy {
             Some((block, remedy)) => self.apply(block, remedy, error),
             None if chosen => Ok(Some(End::Failed(error))),
             None => Err(error),

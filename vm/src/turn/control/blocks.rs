@@ -4,7 +4,7 @@
 //! everything that was opened inside it.
 
 use super::branches::address_in;
-use super::{Flow, Run, cancelled};
+use super::{Flow, Run};
 use crate::commands::instruction::{BlockIndex, OperandIndex};
 use crate::error::ScriptError;
 use crate::machine::is_truthy;
@@ -82,13 +82,6 @@ impl Run<'_> {
         Ok(Flow::Next)
     }
 
-    /// Cancels the children whose ends a branch waits for in blocks that it leaves.
-    fn leave_children(&mut self, branch: usize, kept: usize) {
-        let left = self.next.branches[branch].stack.get(kept..);
-        let left = left.unwrap_or_default().iter().filter_map(Slot::awaited);
-        self.effects.extend(cancelled(self.identity.run, left));
-    }
-
     /// Remembers the outermost state where its block is left: what an instance is found by is its last value.
     fn remember_state(&mut self, branch: usize, kept: usize) {
         if self.definition.labels().is_none() {
@@ -127,7 +120,7 @@ impl Run<'_> {
             self.drop_inside(owner)?;
         }
         let kept_values = base.saturating_sub(self.offset_of(owner)?);
-        self.leave_children(owner, kept_values);
+        self.cancel_children(owner, kept_values);
         self.remember_state(owner, kept_values);
         let branch = &mut self.next.branches.to_mut()[owner];
         branch.frames.truncate(depth + kept);

@@ -35,7 +35,8 @@ impl Run<'_> {
 
     /// Makes a branch that can run the current one. False where all of them wait.
     pub(super) fn select_ready(&mut self) -> Result<bool, ScriptError> {
-        let is_ready = |branch: &Branch| matches!(branch.wait, Wait::Ready);
+        let is_ready =
+            |branch: &Branch| matches!(branch.wait, Wait::Ready) && branch.cancelled.is_empty();
         if is_ready(self.branch()) {
             return Ok(true);
         }
@@ -171,7 +172,8 @@ impl Run<'_> {
         Ok(self.next.branches[branch].stack.get(at))
     }
 
-    fn holder_of(&self, place: usize) -> Result<(usize, usize), ScriptError> {
+    /// The branch that keeps the value at a place, and the position on its stack.
+    pub(super) fn holder_of(&self, place: usize) -> Result<(usize, usize), ScriptError> {
         let mut at = self.current;
         loop {
             let offset = self.offset_of(at)?;

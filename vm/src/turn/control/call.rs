@@ -142,6 +142,9 @@ impl Run<'_> {
         if id.run == self.identity.run && self.take_end(id.number, &body)? {
             return Ok(None);
         }
+        if id.run == self.identity.run && self.take_cancelled(id.number, &body) {
+            return self.postponed_end();
+        }
         let waits = |wait: &Wait| match wait {
             // What is marked on a call says nothing of which it is: a recording may be older than the marks.
             Wait::Reply { call, .. } => CallId::place(call.number) == CallId::place(id.number),
@@ -168,6 +171,7 @@ impl Run<'_> {
                 Err(error) => return self.raise(error, false),
             }
         }
+        self.report_answer(&body);
         self.closes_call();
         self.end_wait();
         let definition = self.definition;

@@ -107,15 +107,8 @@ impl Run<'_> {
 
     /// The time for the end of a child is over: nobody waits for it any more.
     pub(super) fn give_up_child(&mut self, child: Handle) -> Result<(), ScriptError> {
-        let place = self.slot_of(child)?;
-        let Some(slot) = self.slot_mut(place)? else {
-            return Ok(());
-        };
-        let given_up = slot.for_undo();
-        let before = std::mem::replace(slot, given_up);
-        let run = self.identity.run;
-        self.effects
-            .extend(cancelled(run, before.awaited().into_iter()));
+        let (branch, position) = self.holder_of(self.slot_of(child)?)?;
+        self.cancel_child(branch, position);
         Ok(())
     }
 }

@@ -7,7 +7,7 @@
 
 use std::mem;
 
-use super::{End, Flow, Run, cancelled};
+use super::{End, Flow, Run};
 use crate::commands::instruction::BlockIndex;
 use crate::error::ScriptError;
 use crate::semantics::THIRD;
@@ -89,7 +89,7 @@ impl Run<'_> {
     }
 
     /// What a branch leaves on purpose is not undone.
-    fn forget_undos(&mut self, at: usize) {
+    pub(super) fn forget_undos(&mut self, at: usize) {
         let branch = &mut self.next.branches.to_mut()[at];
         branch.undos.clear();
         while let Some(failure) = failure_in(branch) {
@@ -98,20 +98,13 @@ impl Run<'_> {
     }
 
     /// A branch waits for nothing any more, and for no child.
-    fn stand_still(&mut self, at: usize) {
+    pub(super) fn stand_still(&mut self, at: usize) {
+        self.report_abandoned(at);
         self.withdraw(at);
+        self.cancel_children(at, 0);
         let branch = &mut self.next.branches.to_mut()[at];
-        let mut left = Vec::new();
-        for slot in &mut branch.stack {
-            if slot.awaited().is_some() {
-                let given_up = slot.for_undo();
-                left.push(mem::replace(slot, given_up));
-            }
-        }
         let ended = mem::replace(&mut branch.wait, Wait::GivenUp);
         let held = branch.asked.held();
-        let children = left.iter().filter_map(Slot::awaited);
-        self.effects.extend(cancelled(self.identity.run, children));
         self.forget_wait(&ended);
         if let Some(held) = held {
             self.forget_wait(&held);
@@ -195,6 +188,7 @@ impl Run<'_> {
             Wait::Undone(leaving) => {
                 matches!(**leaving, Leaving::Failure(None, _) | Leaving::Complete(_))
             }
+            Wait::Ending(_) => true,
             _ => false,
         };
         if ends {
@@ -208,6 +202,8 @@ impl Run<'_> {
             }
             return Ok(None);
         }
+        self.is_cancelled = true;
+        self.report_abandoned(0);
         self.end_wait();
         self.takes_input();
         self.give_up(0, Leaving::Failure(None, ScriptError::cancelled()))

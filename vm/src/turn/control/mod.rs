@@ -11,6 +11,7 @@ mod attempt;
 mod blocks;
 mod branches;
 mod call;
+mod cancelled;
 mod child;
 mod delay;
 mod each;
@@ -23,6 +24,8 @@ mod parallel;
 mod pieces;
 mod progress;
 mod react;
+mod renewal;
+mod reports;
 mod saga;
 mod send;
 mod spawn;
@@ -40,8 +43,9 @@ use crate::machine::memory::Memory;
 use crate::program::{Program, WorkerDefinition};
 use crate::turn::functions::{Functions, RunHost};
 use crate::turn::{Effect, Input, Note, Notes, TurnContext, Used};
-use crate::worker::{Branch, Identity, KeptState, Phase, Worker};
+use crate::worker::{Branch, Identity, KeptState, Phase, SagaRecords, StepKey, Unresolved, Worker};
 pub(crate) use arrival::Unsettled;
+pub(crate) use asking::HTTP_FIELDS;
 pub(crate) use child::cancelled;
 pub(crate) use wait::offers_again;
 
@@ -94,6 +98,14 @@ pub(crate) struct Run<'a> {
     pub(crate) kept: Vec<KeptState>,
     /// The outermost state of a worker with labels, where its block was left.
     pub(crate) left: Option<Data>,
+    /// The side effects that this turn has left in doubt.
+    reports: Vec<Unresolved>,
+    /// Whether the input of this turn is a cancellation.
+    is_cancelled: bool,
+    /// The instruction and key of the last request that was sent or answered in this turn.
+    last_request: Option<(u32, StepKey)>,
+    /// Whether the turn stores something that semantics before version 4 would not.
+    pub(crate) needs_fourth: bool,
 }
 
 /// The parts of a worker that a turn changes. What it has not changed yet is the worker's own.
@@ -101,6 +113,7 @@ pub(crate) struct NextWorker<'a> {
     pub(crate) branches: Cow<'a, [Branch]>,
     pub(crate) config: Cow<'a, Data>,
     pub(crate) outbox: Cow<'a, Option<Address>>,
+    pub(crate) sagas: Cow<'a, Option<Box<SagaRecords>>>,
     pub(crate) spawns: u64,
     pub(crate) timers: u64,
     pub(crate) calls: u64,
@@ -111,6 +124,7 @@ pub(crate) struct Changes {
     branches: Option<Vec<Branch>>,
     config: Option<Data>,
     outbox: Option<Option<Address>>,
+    sagas: Option<Option<Box<SagaRecords>>>,
     spawns: u64,
     timers: u64,
     calls: u64,
@@ -122,6 +136,7 @@ impl NextWorker<'_> {
             branches: changed(&mut self.branches),
             config: changed(&mut self.config),
             outbox: changed(&mut self.outbox),
+            sagas: changed(&mut self.sagas),
             spawns: self.spawns,
             timers: self.timers,
             calls: self.calls,
@@ -154,6 +169,9 @@ impl Changes {
         if let Some(outbox) = self.outbox {
             worker.outbox = outbox;
         }
+        if let Some(sagas) = self.sagas {
+            worker.sagas = sagas.filter(|sagas| **sagas != SagaRecords::default());
+        }
         worker.spawns = self.spawns;
         worker.timers = self.timers;
         worker.calls = self.calls;
@@ -174,6 +192,7 @@ impl<'a> Run<'a> {
             branches: Cow::Borrowed(&worker.branches),
             config: Cow::Borrowed(&worker.config),
             outbox: Cow::Borrowed(&worker.outbox),
+            sagas: Cow::Borrowed(&worker.sagas),
             spawns: worker.spawns,
             timers: worker.timers,
             calls: worker.calls,
@@ -195,6 +214,10 @@ impl<'a> Run<'a> {
             sends: 0,
             kept: Vec::new(),
             left: None,
+            reports: Vec::new(),
+            is_cancelled: false,
+            last_request: None,
+            needs_fourth: false,
         }
     }
 
@@ -306,6 +329,10 @@ impl<'a> Run<'a> {
 
     /// Effects, notes, use, and the worker as it is to be. The turn is over then.
     pub(crate) fn finish(&mut self) -> (Vec<Effect>, Notes, Used, Changes) {
+        if !self.reports.is_empty() {
+            self.store_reports();
+        }
+        self.forget_renewals();
         let (used, lines) = self.functions.finish();
         let (mut notes, effects) = (mem::take(&mut self.notes), mem::take(&mut self.effects));
         if !lines.is_empty() {

@@ -56,7 +56,9 @@ impl<'a> Run<'a> {
                 let time = self.evaluate(*time)?;
                 return self.in_milliseconds(time);
             }
-            Operand::Step { message, .. } => return self.evaluate(*message),
+            Operand::Step { message, .. } | Operand::Named { message, .. } => {
+                return self.evaluate(*message);
+            }
             Operand::Array(items) => {
                 let items = self.evaluate_all(items)?;
                 return self
@@ -203,9 +205,13 @@ impl<'a> Run<'a> {
                 | Slot::Item { value, .. },
             ) => Ok(value.clone()),
             Some(Slot::Items { items, at }) => Ok(item_of(items, *at).cloned().unwrap_or_default()),
-            Some(Slot::Attempt { .. } | Slot::Saga { .. } | Slot::Results { .. }) | None => {
-                Err(ScriptError::corrupt("a handle is used outside its block"))
-            }
+            Some(
+                Slot::Attempt { .. }
+                | Slot::Saga { .. }
+                | Slot::Results { .. }
+                | Slot::Shared { .. },
+            )
+            | None => Err(ScriptError::corrupt("a handle is used outside its block")),
         }
     }
 

@@ -6,10 +6,10 @@
 
 use smallvec::smallvec;
 
-use super::{Flow, Run, cancelled};
+use super::{Flow, Run};
 use crate::commands::instruction::{BlockIndex, BlockKind};
 use crate::error::ScriptError;
-use crate::worker::{Branch, Leaving, Slot, Wait};
+use crate::worker::{Branch, Leaving, Wait};
 
 impl Run<'_> {
     /// Opens a branch for each block, and waits for them.
@@ -78,10 +78,9 @@ impl Run<'_> {
     pub(super) fn drop_inside(&mut self, branch: usize) -> Result<(), ScriptError> {
         let end = self.end_of(branch);
         for inner in branch + 1..end {
+            self.report_abandoned(inner);
             self.withdraw(inner);
-            let left = std::mem::take(&mut self.next.branches.to_mut()[inner].stack);
-            let left = left.iter().filter_map(Slot::awaited);
-            self.effects.extend(cancelled(self.identity.run, left));
+            self.cancel_children(inner, 0);
             let branch = &mut self.next.branches.to_mut()[inner];
             let ended = std::mem::take(&mut branch.wait);
             let held = branch.asked.held();
@@ -115,10 +114,12 @@ impl Run<'_> {
         let branches = self.next.branches.to_mut();
         for inner in (from..until).rev() {
             let asked = std::mem::take(&mut branches[inner].asked);
+            let cancelled = std::mem::take(&mut branches[inner].cancelled);
             let Some(parent) = branches[inner].parent else {
                 continue;
             };
             let parent = &mut branches[parent as usize];
+            parent.cancelled.extend(cancelled);
             let opened = parent.frames.last();
             let opened = opened.and_then(|block| blocks.get(block.0 as usize));
             // The steps of an item are its own: whoever goes on behind it takes others in any case.

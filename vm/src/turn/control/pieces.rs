@@ -7,6 +7,7 @@ use std::borrow::Cow;
 
 use super::{End, Run};
 use crate::error::ScriptError;
+use crate::snapshot::Extension;
 use crate::worker::Asked;
 use crate::worker::Branch;
 
@@ -23,6 +24,8 @@ impl Run<'_> {
             for (branch, asked) in branches.iter_mut().zip(asked) {
                 branch.asked = asked;
             }
+            let mut extension = Extension::of(&self.next.branches, None);
+            extension.restore(&mut branches).expect(CAN_BE_STORED);
             self.next.branches = Cow::Owned(branches);
             self.make_current(0)?;
             if !self.select_ready()? {

@@ -9,7 +9,7 @@ use super::{End, Flow, Run};
 use crate::commands::instruction::{BlockIndex, BlockKind};
 use crate::error::ScriptError;
 use crate::turn::Note;
-use crate::worker::{Slot, Undo};
+use crate::worker::{Slot, StepKey, Undo, Unresolved, UnresolvedKind};
 
 impl Run<'_> {
     /// Opens a saga.
@@ -37,19 +37,63 @@ impl Run<'_> {
         for place in first..definition.base as usize {
             stack.extend(self.slot(place)?.map(Slot::for_undo));
         }
-        let before = self.next.branches[owner].undos.last();
-        let before = before.map_or(0, |undo| undo.total_bytes);
-        let own = Undo::own_bytes(&frames, &stack);
-        self.check_kept(own)?;
-        self.next.branches.to_mut()[owner].undos.push(Undo {
+        let mut recorded = Undo {
             saga,
             block: undo,
             frames,
             stack,
-            total_bytes: before + own,
-        });
+            total_bytes: 0,
+            key: None,
+        };
+        if self.tracks_sagas() {
+            self.needs_fourth = true;
+            self.resolve_step();
+            recorded.key = self.key_of_step();
+            let code = &self.definition.code;
+            let frames = recorded.frames.iter();
+            let handles: Vec<_> = frames
+                .filter_map(|block| code.blocks.get(block.0 as usize)?.kind.handle())
+                .collect();
+            recorded.share(
+                &mut self.next.branches.to_mut()[owner].undos,
+                |position, has_changed| {
+                    has_changed
+                        && handles
+                            .get(position)
+                            .is_some_and(|state| !code.reads(undo, *state))
+                },
+            );
+        }
+        if !self.is_recorded(owner, &recorded) {
+            self.check_kept(Undo::own_bytes(&recorded.frames, &recorded.stack))?;
+            recorded.push_to(&mut self.next.branches.to_mut()[owner].undos);
+        }
         self.branch_mut().instruction = definition.exit;
         Ok(Flow::Next)
+    }
+
+    /// The key of the last request of the step that ends here, if the service ignores a repetition of the whole step.
+    fn key_of_step(&self) -> Option<StepKey> {
+        let (at, key) = self.last_request?;
+        let code = &self.definition.code;
+        let step = code.compensated_step(self.program.sources(), self.branch().instruction);
+        let mut effects = code
+            .range(step.clone())
+            .filter(|(_, instruction)| instruction.has_effect());
+        let has_keys =
+            effects.all(|(_, effect)| self.program.may_ask_service(self.definition, effect));
+        (has_keys && step.contains(&at)).then_some(key)
+    }
+
+    /// Whether a retry has repeated a step that already has its undo. The step took effect once, so it is undone once.
+    fn is_recorded(&self, owner: usize, undo: &Undo) -> bool {
+        let mut undos = self.next.branches[owner].undos.iter();
+        undo.key.is_some()
+            && self
+                .chain()
+                .into_iter()
+                .any(|at| self.next.branches[at].asked.repeats())
+            && undos.any(|known| (known.block, known.key) == (undo.block, undo.key))
     }
 
     /// Whether a saga has something to undo.
@@ -67,7 +111,7 @@ impl Run<'_> {
         saga: BlockIndex,
         error: ScriptError,
     ) -> Result<Option<End>, ScriptError> {
-        self.undoes();
+        self.renew_keys(saga)?;
         let failure = Some(Box::new(error));
         self.repeat_with(saga, Slot::Saga { failure })?;
         self.next_undo(saga)
@@ -89,6 +133,13 @@ impl Run<'_> {
     ) -> Result<(), ScriptError> {
         let what = format!("an undo failed: {}: {}", error.code, error.message);
         self.notes.push(Note::Console(what));
+        let at = self.position(self.block(undo)?.start - 1).line();
+        let detail = format!("[{}] {}", error.code, error.message);
+        self.report(Some(Unresolved::new(
+            UnresolvedKind::UndoFailed,
+            at,
+            detail,
+        )));
         self.repeat(undo)?;
         self.branch_mut().instruction = self.block(undo)?.end - 1;
         Ok(())
@@ -109,11 +160,12 @@ impl Run<'_> {
         }
         let branch = &mut self.next.branches.to_mut()[owner];
         let undo = branch.undos.pop().ok_or_else(not_open)?;
+        let values = undo.values(&branch.undos).ok_or_else(not_open)?;
         branch.frames.truncate(depth + 1);
         branch.frames.extend(undo.frames);
         branch.frames.push(undo.block);
         branch.stack.truncate(kept);
-        branch.stack.extend(undo.stack);
+        branch.stack.extend(values);
         self.make_current(owner)?;
         self.branch_mut().instruction = self.block(undo.block)?.start;
         Ok(None)

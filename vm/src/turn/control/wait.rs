@@ -33,7 +33,7 @@ fn may_listen_later(code: &ControlCode, branch: &Branch) -> bool {
             let before = before.and_then(|at| code.instructions.get(at));
             matches!(before, Some(Instruction::AwaitKeeps))
         }
-        _ => false,
+        _ => !branch.cancelled.is_empty(),
     }
 }
 

@@ -34,6 +34,7 @@ impl Door {
         })?;
         let program = self.program(before, name).await?;
         if !dry_run {
+            self.await_one_release().await?;
             let names = vec![(name.name().to_owned(), before)];
             self.activate(name.namespace(), names, Vec::new()).await?;
         }

@@ -21,13 +21,13 @@ pub(super) fn call<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, 
         Some(options) => timing::read(
             arguments,
             &options,
-            &["timeout", "otherwise", "retry", "key", "progress"],
+            &["timeout", "otherwise", "retry", "key", "progress", "as"],
         )?,
         None => Timing::default(),
     };
     let action = Action::Call(CallSpec {
         target,
-        message: message.in_step(timing.key),
+        message: message.in_step(timing.key, timing.name),
         then,
         timeout: timing.timeout,
         retry: timing.retry,

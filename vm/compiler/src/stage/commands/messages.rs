@@ -29,10 +29,10 @@ pub(super) fn send<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, 
         ));
     }
     let timing = match arguments.optional(2) {
-        Some(options) => timing::read(arguments, &options, &["key"])?,
+        Some(options) => timing::read(arguments, &options, &["key", "as"])?,
         None => Timing::default(),
     };
-    let message = message.in_step(timing.key);
+    let message = message.in_step(timing.key, timing.name);
     Ok(arguments
         .stage
         .tables

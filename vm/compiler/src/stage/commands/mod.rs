@@ -192,6 +192,7 @@ fn has_function(recipe: &super::tables::Recipe) -> bool {
         Recipe::Constant(data) => data.shape().has_function,
         Recipe::Host(_) => false,
         Recipe::Array(items) => items.iter().any(has_function),
+        Recipe::Named(message, _) => has_function(message),
         Recipe::Step(step) => has_function(&step.0),
         Recipe::Object(pairs) => pairs.iter().any(|(_, value)| has_function(value)),
     }

@@ -30,6 +30,8 @@ pub(super) struct Timing<'p> {
     pub(super) retry: Option<Tries>,
     /// The key that the script gives the step.
     pub(super) key: Option<Recipe>,
+    /// The name by which a migration recognises the step.
+    pub(super) name: Option<String>,
     /// What becomes of other messages.
     pub(super) others: Others,
     /// How long no other message may come before the wait is over.
@@ -47,7 +49,7 @@ pub(super) fn read<'p>(
     let mut milliseconds = None;
     let mut otherwise = None;
     let mut retry = None;
-    let mut key = None;
+    let (mut key, mut name) = (None, None);
     let mut progress = None;
     let mut others = Others::Unsaid;
     let mut debounce = None;
@@ -57,6 +59,7 @@ pub(super) fn read<'p>(
             "timeout" => timeout(arguments, &value).map(|time| milliseconds = Some(time)),
             "retry" => tries(arguments, &value).map(|tries| retry = Some(tries)),
             "key" => step_key(arguments, &value).map(|given| key = Some(given)),
+            "as" => step_name(arguments, &value).map(|given| name = Some(given)),
             "others" => self::others(arguments, &value).map(|said| others = said),
             "debounce" => self::debounce(arguments, &value).map(|time| debounce = Some(time)),
             "progress" => {
@@ -92,6 +95,7 @@ pub(super) fn read<'p>(
         timeout,
         retry,
         key,
+        name,
         others,
         debounce,
         progress,
@@ -155,6 +159,14 @@ fn step_key<'p>(
     );
     let hint = "for example `key: readState(order, o => o.id)`".to_owned();
     Err(arguments.refuse_option("key", message, Some(hint)))
+}
+
+/// The option `as` of a `call` or `send`.
+fn step_name<'p>(arguments: &Arguments<'_, '_, '_, 'p>, value: &Value<'p>) -> Result<String, Trap> {
+    match value.as_text() {
+        Some(name) if !name.is_empty() => Ok(name.to_string()),
+        _ => Err(arguments.bad_option("as", "a string that is not empty", value)),
+    }
 }
 
 /// The option `retry`, as for the restarts of a worker.

@@ -68,6 +68,10 @@ impl<'p> Expander<'_, '_, 'p> {
                 message: Box::new(self.operand(&step.0, span)?),
                 key: Box::new(self.operand(&step.1, span)?),
             },
+            Recipe::Named(message, name) => Operand::Named {
+                message: Box::new(self.operand(message, span)?),
+                name: name.clone(),
+            },
             Recipe::Array(items) => Operand::Array(self.operands(items, span)?),
             Recipe::Object(pairs) => {
                 let pairs = pairs

@@ -1,0 +1,112 @@
+//! Runs that end before their sagas are undone. History lists the side effects that they leave in doubt, and a run that
+//! fails on an uncaught error undoes its steps first.
+
+use std::sync::Arc;
+
+use crate::engine::{End, Program, Ran, Thrown};
+use crate::record::{InstanceStatus, TurnInput, TurnOutcome};
+use crate::shard::state::hot::Instance;
+use crate::shard::turns::turn::Given;
+use crate::shard::{Outbox, Records, ShardError};
+
+/// The key of the sender that history shows when an uncaught error cancels a run.
+const SENDER_KEY: &str = "~error";
+
+impl Records {
+    fn reports_sagas(&self) -> bool {
+        self.semantics >= vm::semantics::FOURTH
+    }
+
+    /// Whether a run whose turn was rolled back has to undo its sagas before it fails.
+    pub(in crate::shard) fn must_undo(
+        &self,
+        instance: &Instance,
+        given: &Given,
+        ran: &Ran,
+    ) -> bool {
+        matches!(ran.end, End::Trapped(_))
+            && self.reports_sagas()
+            && !matches!(given.input, TurnInput::Cancel { .. })
+            && instance
+                .run
+                .as_ref()
+                .is_some_and(|run| run.has_work_to_undo())
+    }
+
+    /// Keeps the error of a run that undoes its sagas first, and returns the input that starts that.
+    pub(in crate::shard) fn cancel_after(
+        &mut self,
+        instance: &mut Instance,
+        thrown: Thrown,
+    ) -> Given {
+        let record = &mut instance.record;
+        record.failures = 1;
+        record.error = Some(thrown.failure);
+        let from = record.address.with_key(SENDER_KEY).ok();
+        Given::input(
+            self.own_stamp(Some(&record.cause)),
+            TurnInput::Cancel { from },
+        )
+    }
+
+    /// The error with which a run fails when it has undone its sagas. Only such a run has failures without restarting.
+    pub(in crate::shard) fn postponed_error(
+        &self,
+        program: &Arc<dyn Program>,
+        instance: &Instance,
+    ) -> Option<Thrown> {
+        let record = &instance.record;
+        let is_undoing = record.failures > 0
+            && self.reports_sagas()
+            && program
+                .worker(&record.worker)
+                .is_some_and(|facts| !facts.restarts);
+        record
+            .error
+            .clone()
+            .filter(|_| is_undoing)
+            .map(Thrown::from)
+    }
+
+    /// The side effects that a loaded run leaves in doubt if it ends as it is.
+    pub(in crate::shard) fn abandoned(&self, instance: &Instance) -> Vec<String> {
+        let is_running = instance.record.status == InstanceStatus::Running;
+        let run = instance
+            .run
+            .as_ref()
+            .filter(|_| is_running && self.reports_sagas());
+        run.map(|run| run.abandoned()).unwrap_or_default()
+    }
+}
+
+impl Outbox {
+    /// Adds the kill of a run to its history.
+    pub(in crate::shard) fn note_kill(
+        &mut self,
+        instance: &mut Instance,
+        given: &Given,
+    ) -> Result<(), ShardError> {
+        if instance.record.status == InstanceStatus::Running {
+            self.load_run(instance)?;
+        }
+        let notes = self.records.abandoned(instance);
+        self.records
+            .note_step(instance, given, &TurnOutcome::Killed, notes)
+    }
+
+    /// Adds the end of a loaded run that a restart replaces to its history, if it leaves side effects in doubt.
+    pub(in crate::shard) fn note_replaced(
+        &mut self,
+        instance: &mut Instance,
+    ) -> Result<(), ShardError> {
+        if self.records.abandoned(instance).is_empty() {
+            return Ok(());
+        }
+        instance.record.step += 1;
+        let stamp = self.records.own_stamp(Some(&instance.record.cause));
+        self.note_kill(
+            instance,
+            &Given::input(stamp, TurnInput::Kill { from: None }),
+        )
+    }
+}

@@ -1,0 +1,37 @@
+//! The check that a run may continue at a new position. Similarity proposes the position; this module decides.
+//!
+//! Every step of both programs gets a zone, which says how it relates to the run: it has been passed, is in flight, or
+//! is pending, within some loop or branch, or it belongs to another worker. Then three things must hold:
+//!
+//! - No step changes its zone, so that none runs twice and none is skipped ([`moves`]).
+//! - A request that an `attempt` repeats keeps its idempotency key ([`retries`]).
+//! - A step that has been passed gets no undo that the run has not recorded ([`undos`]).
+//!
+//! Whatever cannot be shown counts as unsafe. Proposed pairs are never taken as evidence that two steps are the same.
+
+mod moves;
+mod retries;
+mod undos;
+mod view;
+
+use super::{Accepted, Stays};
+use crate::commands::instruction::BlockIndex;
+pub(super) use view::{Comparison, View};
+
+/// Returns the attempts that must not have failed yet, each with the reason to stay if it has.
+pub(super) fn check(
+    comparison: &Comparison<'_>,
+    accepted: Accepted,
+) -> Result<Vec<(BlockIndex, Stays)>, Stays> {
+    let matching = moves::Matching::new(comparison);
+    if !accepted.order {
+        matching.check()?;
+    }
+    if !accepted.undo {
+        undos::check(comparison, &matching)?;
+    }
+    match accepted.keys {
+        true => Ok(Vec::new()),
+        false => retries::check(comparison, &matching),
+    }
+}

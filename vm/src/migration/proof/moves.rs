@@ -1,0 +1,241 @@
+//! Shows that no step has changed its zone.
+//!
+//! Steps that are certainly the same cancel out within each zone: by the author's pairing, by name, by `key`, then by
+//! equal text. The rest were removed, added or edited. An old step and a new one in another zone that address the same
+//! target might be one step that was edited and moved, so each such pair has to be ruled out.
+
+use std::cmp::Ordering;
+use std::collections::BTreeSet;
+
+use super::view::{Comparison, Step, Zone};
+use crate::migration::Stays;
+use crate::migration::commands::{Command, Kind};
+
+pub(super) struct Matching<'a> {
+    comparison: &'a Comparison<'a>,
+    /// The old and new steps that are the same and have the same zone.
+    kept: Vec<(Step<'a>, Step<'a>)>,
+    /// The other steps of the old program.
+    removed: Vec<Step<'a>>,
+    /// The other steps of the new program.
+    added: Vec<Step<'a>>,
+    /// The targets of the old program, and of the new one.
+    targets: [BTreeSet<&'a str>; 2],
+}
+
+impl<'a> Matching<'a> {
+    pub(super) fn new(comparison: &'a Comparison<'a>) -> Matching<'a> {
+        let (removed, added) = (comparison.old.steps(), comparison.new.steps());
+        let targets = |steps: &[Step<'a>]| {
+            steps
+                .iter()
+                .filter_map(|step| step.command.receiver())
+                .collect()
+        };
+        let mut matching = Matching {
+            comparison,
+            kept: Vec::new(),
+            targets: [targets(&removed), targets(&added)],
+            removed,
+            added,
+        };
+        matching.cancel(Matching::is_named_alike);
+        matching.cancel(|matching, old, new| {
+            let is_named_elsewhere = matching
+                .added
+                .iter()
+                .any(|other| matching.is_named_alike(old, other));
+            !is_named_elsewhere && is_equal(old.command, new.command)
+        });
+        matching
+    }
+
+    fn cancel(&mut self, is_same: impl Fn(&Self, &Step<'a>, &Step<'a>) -> bool) {
+        for old in std::mem::take(&mut self.removed) {
+            match self
+                .added
+                .iter()
+                .position(|new| new.zone == old.zone && is_same(self, &old, new))
+            {
+                Some(at) => self.kept.push((old, self.added.remove(at))),
+                None => self.removed.push(old),
+            }
+        }
+    }
+
+    /// Whether the author has said that two steps are the same.
+    fn is_named_alike(&self, old: &Step<'a>, new: &Step<'a>) -> bool {
+        let is_placed = old
+            .index
+            .zip(new.index)
+            .is_some_and(|pair| self.comparison.placed.contains(&pair));
+        let (old, new) = (old.command, new.command);
+        is_placed
+            || old.name.is_some() && old.name == new.name
+            || old.key.is_some() && old.key == new.key
+    }
+
+    pub(super) fn check(&self) -> Result<(), Stays> {
+        for old in &self.removed {
+            let elsewhere = self
+                .added
+                .iter()
+                .filter(|new| new.zone != old.zone && old.index.or(new.index).is_some());
+            for new in elsewhere {
+                if self.is_named_alike(old, new) || is_equal(old.command, new.command) {
+                    return Err(moved(old, new));
+                }
+                if self.may_be_edit(old, new) && !self.is_ruled_out(old, new) {
+                    return Err(self.ambiguous(old, new));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The new commands that an old one may have become. Both are of the run's own worker.
+    pub(super) fn successors(&self, old: usize) -> Vec<usize> {
+        let is_old = |step: &Step<'_>| step.index == Some(old);
+        if let Some((_, new)) = self.kept.iter().find(|(old, _)| is_old(old)) {
+            return new.index.into_iter().collect();
+        }
+        let edits = self
+            .removed
+            .iter()
+            .filter(|old| is_old(old))
+            .flat_map(|old| self.edits_of(old));
+        edits.filter_map(|new| new.index).collect()
+    }
+
+    /// The added steps in the zone of a removed one that may be edits of it.
+    fn edits_of<'s>(&'s self, old: &'s Step<'a>) -> impl Iterator<Item = &'s Step<'a>> {
+        self.added
+            .iter()
+            .filter(move |new| new.zone == old.zone && self.may_be_edit(old, new))
+    }
+
+    /// The removed steps in the zone of an added one of which it may be an edit.
+    fn originals_of<'s>(&'s self, new: &'s Step<'a>) -> impl Iterator<Item = &'s Step<'a>> {
+        self.removed
+            .iter()
+            .filter(move |old| old.zone == new.zone && self.may_be_edit(old, new))
+    }
+
+    fn may_be_edit(&self, old: &Step<'a>, new: &Step<'a>) -> bool {
+        let (old, new) = (old.command, new.command);
+        let have_other_names = old
+            .name
+            .as_ref()
+            .zip(new.name.as_ref())
+            .is_some_and(|(old, new)| old != new);
+        if have_other_names || family(old.kind).is_none() || family(old.kind) != family(new.kind) {
+            return false;
+        }
+        let (Some(was), Some(is)) = (old.receiver(), new.receiver()) else {
+            // A computed target can be any other.
+            return true;
+        };
+        let is_renamed = !self.targets[1].contains(was) && !self.targets[0].contains(is);
+        was == is || is_renamed && !shared(old, new).is_empty()
+    }
+
+    /// Whether `new` is not an edit of `old`, because the words that they share are accounted for within a zone.
+    fn is_ruled_out(&self, old: &Step<'a>, new: &Step<'a>) -> bool {
+        let crossing = shared(old.command, new.command);
+        let edits: Vec<_> = self
+            .edits_of(old)
+            .map(|edit| shared(old.command, edit.command))
+            .collect();
+        let originals: Vec<_> = self
+            .originals_of(new)
+            .map(|original| shared(original.command, new.command))
+            .collect();
+        let covers = |words: &BTreeSet<&str>| words.is_superset(&crossing);
+        if edits
+            .iter()
+            .chain(&originals)
+            .any(|words| covers(words) && words.len() > crossing.len())
+        {
+            return true;
+        }
+        // If the words do not tell, neither zone may have gained or lost such a step.
+        let is_balanced = |zone: Zone<'_>| {
+            let removed = self
+                .removed
+                .iter()
+                .filter(|other| other.zone == zone && self.may_be_edit(other, new));
+            let added = self
+                .added
+                .iter()
+                .filter(|other| other.zone == zone && self.may_be_edit(old, other));
+            removed.count() == added.count()
+        };
+        let is_output = old.command.receiver() == Some("outbox");
+        edits.iter().any(covers)
+            && is_balanced(old.zone)
+            && (is_output || is_balanced(new.zone) && originals.iter().any(covers))
+    }
+
+    fn ambiguous(&self, old: &Step<'a>, new: &Step<'a>) -> Stays {
+        match old.index.zip(new.index) {
+            Some((was, is)) => Stays::Ambiguous {
+                step: old.command.described(),
+                old: self.comparison.old.line(was),
+                new: self.comparison.new.line(is),
+            },
+            None => moved(old, new),
+        }
+    }
+}
+
+fn is_equal(old: &Command, new: &Command) -> bool {
+    let have_other_names = old
+        .name
+        .as_ref()
+        .zip(new.name.as_ref())
+        .is_some_and(|(old, new)| old != new);
+    let kind = |command: &Command| family(command.kind).unwrap_or(command.kind);
+    !have_other_names && (kind(old), &old.own, &old.target) == (kind(new), &new.own, &new.target)
+}
+
+/// Steps of one family can be edited into each other. A wait has no effect, so an edited one is another wait.
+const fn family(kind: Kind) -> Option<Kind> {
+    match kind {
+        Kind::Send | Kind::Call => Some(Kind::Send),
+        Kind::Spawn | Kind::Run => Some(Kind::Spawn),
+        Kind::Reply | Kind::Kill | Kind::Update => Some(kind),
+        _ => None,
+    }
+}
+
+/// The names and literals that occur in the arguments of both commands.
+fn shared<'a>(old: &'a Command, new: &'a Command) -> BTreeSet<&'a str> {
+    let words = |command: &'a Command| -> BTreeSet<&'a str> {
+        let words = command
+            .body
+            .split(|character: char| !character.is_alphanumeric());
+        words.filter(|word| !word.is_empty()).collect()
+    };
+    &words(old) & &words(new)
+}
+
+fn moved(old: &Step<'_>, new: &Step<'_>) -> Stays {
+    let step = old.command.described();
+    match (old.zone, new.zone) {
+        (
+            Zone::Own {
+                side: was, region, ..
+            },
+            Zone::Own {
+                side: is,
+                region: other,
+                ..
+            },
+        ) if region == other => match was.cmp(&is) {
+            Ordering::Less => Stays::Again(step),
+            Ordering::Greater => Stays::Never(step),
+            Ordering::Equal => Stays::Around(step),
+        },
+        _ => Stays::Around(step),
+    }
+}

@@ -1,0 +1,162 @@
+//! Children whose results a run no longer waits for.
+//!
+//! They are cancelled. If a child may have steps to undo, the branch that abandoned it runs no further instruction
+//! until the child has ended, and the run does not end before that either. A branch that is removed passes its
+//! cancelled children on to its parent.
+
+use std::mem;
+
+use super::{End, Run, cancelled};
+use crate::codes::CANCELLED;
+use crate::commands::options::RestartPolicy;
+use crate::data::{Address, Data};
+use crate::error::ScriptError;
+use crate::turn::Effect;
+use crate::worker::{Leaving, Unresolved, UnresolvedKind, Wait, awaited};
+
+/// Ends the message of a cancellation that left steps in doubt, so that the parent learns of it.
+const INCOMPLETE: &str = ", and some of its steps were not undone";
+
+impl Run<'_> {
+    /// Cancels the awaited children among the values of a branch from `first` on.
+    pub(super) fn cancel_children(&mut self, branch: usize, first: usize) {
+        for position in first..self.next.branches[branch].stack.len() {
+            self.cancel_child(branch, position);
+        }
+    }
+
+    /// Cancels the child at a position of a branch's stack, if there is one whose result is awaited.
+    pub(super) fn cancel_child(&mut self, branch: usize, position: usize) {
+        let slot = self.next.branches[branch].stack.get(position);
+        let Some((slot, (call, child))) = slot.and_then(|slot| Some((slot, slot.awaited()?)))
+        else {
+            return;
+        };
+        let (given_up, child) = (slot.for_undo(), child.clone());
+        let waits = self.waits_for_undos_of(&child);
+        self.next.branches.to_mut()[branch].stack[position] = given_up;
+        if !waits {
+            return self
+                .effects
+                .extend(cancelled(self.identity.run, [(call, &child)].into_iter()));
+        }
+        self.effects.push(Effect::Cancel {
+            target: child.clone(),
+            within_ms: None,
+        });
+        // The slot may belong to an outer branch, which must not hold up the siblings of the current one.
+        let waiter = match self.chain().contains(&branch) {
+            true => self.current,
+            false => branch,
+        };
+        self.next.branches.to_mut()[waiter]
+            .cancelled
+            .push((call, child));
+    }
+
+    fn waits_for_undos_of(&self, child: &Address) -> bool {
+        self.tracks_sagas() && self.program.may_undo(&child.name)
+    }
+
+    /// Takes the end of a cancelled child. False if the call is not that of one.
+    pub(super) fn take_cancelled(&mut self, call: u64, end: &Data) -> bool {
+        let mut branches = self.next.branches.iter().enumerate();
+        let found = branches.find_map(|(at, branch)| {
+            Some((
+                at,
+                branch.cancelled.iter().position(|(own, _)| *own == call)?,
+            ))
+        });
+        let Some((at, position)) = found else {
+            return false;
+        };
+        let branch = &mut self.next.branches.to_mut()[at];
+        let ((_, child), instruction) = (branch.cancelled.remove(position), branch.instruction);
+        let detail = match end {
+            Data::Error(error) => {
+                let text = |name: &str| {
+                    Some(
+                        error
+                            .properties()
+                            .get(&name.into())?
+                            .as_text()?
+                            .to_string_lossy(),
+                    )
+                };
+                match text("message") {
+                    Some(message) if message.ends_with(INCOMPLETE) => {
+                        Some("did not undo all of its steps")
+                    }
+                    _ => (text("code").as_deref() == Some("E-killed"))
+                        .then_some("was killed before it had undone its steps"),
+                }
+            }
+            _ => Some("completed before it could be cancelled"),
+        };
+        let at = self.position(instruction).line();
+        let entry = detail.map(|detail| {
+            Unresolved::new(
+                UnresolvedKind::NotUndone,
+                at,
+                format!("the child {child} {detail}"),
+            )
+        });
+        self.report(entry);
+        true
+    }
+
+    /// The end that the run has postponed, once its last cancelled child has ended.
+    pub(super) fn postponed_end(&mut self) -> Result<Option<End>, ScriptError> {
+        let root = &self.next.branches[0];
+        if !root.cancelled.is_empty() || !matches!(root.wait, Wait::Ending(_)) {
+            return Ok(None);
+        }
+        match mem::take(&mut self.next.branches.to_mut()[0].wait) {
+            Wait::Ending(end) => match *end {
+                Leaving::Complete(result) => Ok(Some(End::Completed(result))),
+                Leaving::Failure(_, error) => Ok(Some(End::Failed(error))),
+                _ => Err(ScriptError::corrupt("a run has postponed what is no end")),
+            },
+            _ => Ok(None),
+        }
+    }
+
+    /// Reports what the end of the run abandons, and postpones the end while children undo their steps.
+    pub(crate) fn conclude(&mut self, end: End) -> Result<End, ScriptError> {
+        if matches!(end, End::Waiting | End::Kept) || !self.tracks_sagas() {
+            return Ok(end);
+        }
+        let branches = &self.next.branches;
+        let has_children = branches.iter().any(|branch| !branch.cancelled.is_empty())
+            || awaited(branches).any(|(_, child)| self.waits_for_undos_of(child));
+        // A worker that restarts goes back to its last wait, and keeps its children.
+        let restarts = self.definition.options.restart.policy == RestartPolicy::OnFailure;
+        let leaving = match end {
+            End::Completed(result) if has_children => Leaving::Complete(result),
+            End::Failed(error) if has_children && (!restarts || error.code == CANCELLED) => {
+                Leaving::Failure(None, error)
+            }
+            end => return Ok(self.end_now(end)),
+        };
+        self.drop_inside(0)?;
+        self.stand_still(0);
+        self.forget_undos(0);
+        self.branch_mut().wait = Wait::Ending(Box::new(leaving));
+        Ok(End::Waiting)
+    }
+
+    fn end_now(&mut self, mut end: End) -> End {
+        for branch in 0..self.next.branches.len() {
+            self.report_abandoned(branch);
+        }
+        if let End::Failed(error) = &mut end
+            && error.code == CANCELLED
+            && self
+                .unresolved()
+                .any(|entry| entry.kind != UnresolvedKind::OpenCall)
+        {
+            error.message.push_str(INCOMPLETE);
+        }
+        end
+    }
+}

@@ -1,0 +1,95 @@
+//! New idempotency keys for the steps of a saga that has been undone, for when an `attempt` runs it again.
+
+use super::Run;
+use crate::commands::instruction::{BlockIndex, Instruction};
+use crate::error::ScriptError;
+use crate::worker::{
+    Renewals, SagaRecords, Scope, Slot, StepKey, item_of, number_of, renewed_key, scope_of,
+};
+
+impl Run<'_> {
+    pub(super) fn sagas_mut(&mut self) -> &mut SagaRecords {
+        self.needs_fourth = true;
+        self.next.sagas.to_mut().get_or_insert_default()
+    }
+
+    /// Gives the steps of a saga new keys. Before version 4, all steps of all open attempts got new keys.
+    pub(super) fn renew_keys(&mut self, saga: BlockIndex) -> Result<(), ScriptError> {
+        if self.input.is_none() || !self.may_retry() {
+            return Ok(());
+        }
+        if self.tracks_sagas() {
+            let block = self.block(saga)?;
+            let requests =
+                self.definition
+                    .code
+                    .range(block.start..block.end)
+                    .filter(|(_, instruction)| {
+                        matches!(
+                            instruction,
+                            Instruction::ActorSend { .. } | Instruction::ActorCall { .. }
+                        )
+                    });
+            let places: Vec<u32> = requests.map(|(at, _)| number_of(self.places, at)).collect();
+            let scope = self.scopes(block.base as usize).pop().unwrap_or_default();
+            if self.sagas_mut().renewals.renew(&places, scope) {
+                return Ok(());
+            }
+        }
+        let branches = self.next.branches.to_mut().iter_mut();
+        branches.for_each(|branch| branch.asked.undo());
+        Ok(())
+    }
+
+    /// The key for a request at a place, given its key in the first try.
+    pub(super) fn renewed(&mut self, key: StepKey, place: u32) -> StepKey {
+        let Some(renewals) = self.renewals() else {
+            return key;
+        };
+        let generation = renewals.generation(key, place, &self.scopes(usize::MAX));
+        // A request that was interrupted has not been undone, so the service must recognise it.
+        let in_doubt =
+            (0..generation).rfind(|earlier| self.is_in_doubt(renewed_key(key, *earlier)));
+        if let Some(earlier) = in_doubt {
+            self.sagas_mut().renewals.exempt(key, generation - earlier);
+        }
+        renewed_key(key, in_doubt.unwrap_or(generation))
+    }
+
+    /// Drops the renewals once no attempt is open that could use them.
+    pub(super) fn forget_renewals(&mut self) {
+        if self.renewals().is_some() && !self.may_retry() {
+            self.sagas_mut().renewals = Renewals::default();
+        }
+    }
+
+    fn renewals(&self) -> Option<&Renewals> {
+        let renewals = &self.next.sagas.as_deref()?.renewals;
+        (!renewals.is_empty()).then_some(renewals)
+    }
+
+    fn may_retry(&self) -> bool {
+        self.next
+            .branches
+            .iter()
+            .any(|branch| branch.asked.may_repeat())
+    }
+
+    /// The scopes that contain the current branch, outermost first, as far as its first `values` values go.
+    fn scopes(&self, values: usize) -> Vec<Scope> {
+        let slots = self
+            .chain()
+            .into_iter()
+            .flat_map(|at| &self.next.branches[at].stack);
+        let items = slots.take(values).filter_map(|slot| match slot {
+            Slot::Items { items, at } => item_of(items, *at),
+            Slot::Item { value, .. } => Some(value),
+            _ => None,
+        });
+        let mut scopes = vec![Scope::default()];
+        for item in items {
+            scopes.push(scope_of(scopes[scopes.len() - 1], &item.encode()));
+        }
+        scopes
+    }
+}

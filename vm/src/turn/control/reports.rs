@@ -1,0 +1,138 @@
+//! Records the side effects that a turn leaves in doubt, and resolves those that a retry has settled.
+
+use super::Run;
+use crate::commands::instruction::BlockIndex;
+use crate::data::{Data, ErrorData};
+use crate::error::ScriptError;
+use crate::semantics::FOURTH;
+use crate::turn::Note;
+use crate::worker::{Site, StepKey, Unresolved, UnresolvedKind};
+
+impl<'a> Run<'a> {
+    /// Whether the saga rules of semantics version 4 apply.
+    pub(super) const fn tracks_sagas(&self) -> bool {
+        self.semantics >= FOURTH
+    }
+
+    pub(super) fn position(&self, at: u32) -> Site<'a> {
+        Site {
+            program: self.program,
+            definition: self.definition,
+            at,
+        }
+    }
+
+    pub(super) fn report(&mut self, entry: Option<Unresolved>) {
+        if self.tracks_sagas() {
+            self.reports.extend(entry);
+        }
+    }
+
+    /// Reports a waiting branch that is given up. Outside sagas, only a cancellation makes an open call worth a report.
+    pub(super) fn report_abandoned(&mut self, branch: usize) {
+        let branch = &self.next.branches[branch];
+        let position = self.position(branch.instruction);
+        if self.tracks_sagas() && (self.is_cancelled || position.is_in_saga()) {
+            self.report(position.abandoned(branch));
+        }
+    }
+
+    /// Reports the call of the current branch, which ends without a definite answer, if it belongs to a step with an undo.
+    pub(super) fn report_unanswered(&mut self, why: &str) {
+        let branch = self.branch();
+        let key = branch.asked.call().map(|call| call.terms.key);
+        let entry = self.position(branch.instruction).open_call(key, why);
+        self.report(entry.filter(|entry| entry.kind == UnresolvedKind::Interrupted));
+    }
+
+    /// The call of the current branch has its reply or its final error.
+    pub(super) fn report_answer(&mut self, answer: &Data) {
+        let key = self.branch().asked.call().map(|call| call.terms.key);
+        match answer {
+            Data::Error(error) if !is_definite(error) => {
+                self.report_unanswered("got no definite answer")
+            }
+            _ if key.is_some() => self.resolve(|entry| entry.key == key),
+            _ => {}
+        }
+    }
+
+    /// Reports a step with an undo that a failure leaves. `handler` is the block that catches the failure.
+    pub(super) fn report_failure(
+        &mut self,
+        handler: Option<BlockIndex>,
+    ) -> Result<(), ScriptError> {
+        let position = self.position(self.branch().instruction);
+        let caught_at = handler.map(|block| self.block(block)).transpose()?;
+        let leaves =
+            |step: std::ops::Range<u32>| caught_at.is_none_or(|block| block.start <= step.start);
+        if position.step().is_some_and(leaves) {
+            self.report(position.partial_step());
+        }
+        Ok(())
+    }
+
+    /// The step whose undo is recorded here has ended after all: in the `otherwise` of its call, or in a retry.
+    pub(super) fn resolve_step(&mut self) {
+        let is_retry = self.branch().asked.repeats();
+        if self.reports.is_empty() && !is_retry {
+            return;
+        }
+        let at = self.position(self.branch().instruction).line();
+        let is_own =
+            |entry: &Unresolved| entry.kind == UnresolvedKind::Interrupted && entry.at == at;
+        self.reports.retain(|entry| !is_own(entry));
+        if is_retry {
+            self.resolve(|entry| is_own(entry) && entry.key.is_none());
+        }
+    }
+
+    /// Whether a request with this key was interrupted, so that it may have taken effect and was not undone.
+    pub(super) fn is_in_doubt(&self, key: StepKey) -> bool {
+        self.unresolved()
+            .any(|entry| entry.kind == UnresolvedKind::Interrupted && entry.key == Some(key))
+    }
+
+    pub(super) fn unresolved(&self) -> impl Iterator<Item = &Unresolved> {
+        self.next
+            .sagas
+            .iter()
+            .flat_map(|sagas| &sagas.unresolved)
+            .chain(&self.reports)
+    }
+
+    fn resolve(&mut self, is_resolved: impl Fn(&Unresolved) -> bool) {
+        if self
+            .next
+            .sagas
+            .iter()
+            .flat_map(|sagas| &sagas.unresolved)
+            .any(&is_resolved)
+        {
+            self.sagas_mut()
+                .unresolved
+                .retain(|entry| !is_resolved(entry));
+        }
+    }
+
+    /// Adds the reports of this turn to the worker and to history.
+    pub(super) fn store_reports(&mut self) {
+        let reports = std::mem::take(&mut self.reports);
+        let lines = Unresolved::summary(reports.clone()).into_iter();
+        self.notes
+            .extend(lines.map(|entry| Note::Unresolved(entry.to_string())));
+        for entry in reports {
+            entry.add_to(&mut self.sagas_mut().unresolved);
+        }
+    }
+}
+
+/// Whether an error says that the request was refused, and not that its answer was lost or unreadable.
+fn is_definite(error: &ErrorData) -> bool {
+    let property = |name: &str| error.properties().get(&name.into());
+    let is_final = property("passing") != Some(&Data::Boolean(true));
+    let is_from_service =
+        property("status").is_some() || property("code") == Some(&Data::text("E-service-error"));
+    // A worker that fails with a value has decided against the request.
+    is_final && is_from_service || property("value").is_some()
+}

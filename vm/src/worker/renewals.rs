@@ -1,0 +1,55 @@
+//! The steps that a saga has undone inside an open `attempt`. A retry repeats them under new idempotency keys, and
+//! every other step under the key that it had.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::calls::StepKey;
+
+/// Identifies one execution of a saga by the items of the loops around it.
+pub(crate) type Scope = [u8; 16];
+
+/// Beyond this many entries, all steps of the open attempts get new keys instead.
+const RENEWALS_MAX: usize = 20_000;
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Renewals {
+    /// How often the saga around the step at a place was undone in a scope.
+    undone: BTreeMap<(u32, Scope), u32>,
+    /// How many of those times a request was not undone with its saga, by its key in the first try.
+    exempt: BTreeMap<StepKey, u32>,
+}
+
+impl Renewals {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.undone.is_empty()
+    }
+
+    /// Counts an undo of the steps at these places. False, and empty afterwards, if there is no room.
+    pub(crate) fn renew(&mut self, places: &[u32], scope: Scope) -> bool {
+        if self.undone.len() + self.exempt.len() + places.len() > RENEWALS_MAX {
+            *self = Renewals::default();
+            return false;
+        }
+        for place in places {
+            let count = self.undone.entry((*place, scope)).or_default();
+            *count = count.saturating_add(1);
+        }
+        true
+    }
+
+    /// How often a request was undone, given its first key, its place and the scopes that contain it.
+    pub(crate) fn generation(&self, key: StepKey, place: u32, scopes: &[Scope]) -> u32 {
+        let counts = scopes
+            .iter()
+            .filter_map(|scope| self.undone.get(&(place, *scope)));
+        let undone = counts.fold(0, |sum: u32, count| sum.saturating_add(*count));
+        undone.saturating_sub(self.exempt.get(&key).copied().unwrap_or(0))
+    }
+
+    /// Takes back so many generations of one request.
+    pub(crate) fn exempt(&mut self, key: StepKey, generations: u32) {
+        *self.exempt.entry(key).or_default() += generations;
+    }
+}
