@@ -64,6 +64,11 @@ pub(crate) const SERVING_SINCE: u8 = b'N';
 pub(crate) const CALLER: u8 = b'W';
 pub(crate) const GATE: u8 = b'G';
 pub(crate) const AT_GATE: u8 = b'H';
+pub(crate) const GATE_STARTS: u8 = b'5';
+pub(crate) const SLOT_HOLDER: u8 = b'6';
+pub(crate) const DUE_RUN: u8 = b'7';
+pub(crate) const MISSED_TIMES: u8 = b'8';
+pub(crate) const REPLY_INDEX: u8 = b'9';
 pub(crate) const PLACE: u8 = b'J';
 pub(crate) const SCHEDULED: u8 = b'T';
 pub(crate) const PAUSED_SCHEDULE: u8 = b'U';
@@ -266,6 +271,33 @@ pub(crate) fn gate(address: &Address, group: u64) -> Vec<u8> {
 pub(crate) fn at_gate(address: &Address, group: u64, number: u64) -> Vec<u8> {
     let key = Key::new(AT_GATE).address(address);
     key.number(group).number(number).0
+}
+
+/// The recent starts of a rate limit, for a group of keys.
+pub(crate) fn gate_starts(address: &Address, group: u64) -> Vec<u8> {
+    Key::new(GATE_STARTS).address(address).number(group).0
+}
+
+/// The address of a run that holds a slot of a limit.
+pub(crate) fn slot_holder(run: &[u8; 16]) -> Vec<u8> {
+    Key::new(SLOT_HOLDER).bytes(run).0
+}
+
+/// A run of a schedule that waits until the runs of earlier times are queued at their limit.
+pub(crate) fn due_run(run: &Address, time_ms: u64) -> Vec<u8> {
+    let key = Key::new(DUE_RUN).address(&run.without_key());
+    key.number(time_ms).0
+}
+
+/// The times of a schedule that started no run.
+pub(crate) fn missed_times(name: &Address) -> Vec<u8> {
+    Key::new(MISSED_TIMES).address(name).0
+}
+
+/// A reply of an instance to a client, ordered by time.
+pub(crate) fn reply_index(slot: u64, time_ms: u64, message: MessageId) -> Vec<u8> {
+    let key = Key::new(REPLY_INDEX).number(slot).number(time_ms);
+    key.bytes(&message.0).0
 }
 
 /// At which gate the run of an instance has asked for a place.

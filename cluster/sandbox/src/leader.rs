@@ -70,6 +70,8 @@ impl<O: Outside> Sandbox<O> {
             | Action::Settled(_)
             | Action::Replied(_)
             | Action::LeftOut { .. }
+            | Action::Missed { .. }
+            | Action::Expired { .. }
             | Action::Began(_) => {}
         }
     }

@@ -60,6 +60,22 @@ pub enum Action {
         /// The one that works.
         works: Address,
     },
+    /// Log that times of a schedule passed while the shard could not start runs.
+    Missed {
+        /// The first run that was not started.
+        first: Address,
+        /// The last one.
+        last: Address,
+        /// How many there were.
+        count: u64,
+    },
+    /// Log that a dead letter was removed because the `retention` of its instance is over.
+    Expired {
+        /// The worker.
+        worker: Address,
+        /// The number of the dead letter.
+        number: u64,
+    },
 }
 
 /// Parcels `first`, `first + 1`, … of the channel to `target`.

@@ -43,6 +43,8 @@ impl Driver {
                 | Action::Began(_)
                 | Action::RunEnded(_)
                 | Action::LeftOut { .. }
+                | Action::Missed { .. }
+                | Action::Expired { .. }
                 | Action::Meet(_) => {}
             }
         }

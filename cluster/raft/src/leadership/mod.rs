@@ -225,6 +225,12 @@ impl Leadership {
                 Action::LeftOut { run, works } => {
                     tracing::info!(%run, %works, "a schedule started no run, because one still works");
                 }
+                Action::Missed { first, last, count } => {
+                    tracing::warn!(%first, %last, count, "a schedule missed times; `troupe schedules backfill` starts their runs");
+                }
+                Action::Expired { worker, number } => {
+                    tracing::warn!(%worker, number, "a dead letter was removed at the end of its run's retention");
+                }
                 Action::Meet(other) => {
                     self.tasks
                         .spawn(incarnations::meet(Arc::clone(&self.parts), other));

@@ -234,7 +234,7 @@ impl Records {
                 "the `key` of {name} has no key for the message: {}{place}",
                 cause.message
             ),
-            stack: cause.stack,
+            ..cause
         };
         if self.refuse_watched(message.stamp.id, &cause) {
             return Ok(());
