@@ -15,6 +15,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use transport::{Address, MessageId};
+use vm::activity::Activity;
 use vm::reactive::Part;
 use vm::{CallId, Intent};
 
@@ -154,6 +155,11 @@ pub trait Run: Send {
 
     /// Whether it waits for the reply to a call.
     fn awaits(&self, call: CallId) -> bool;
+
+    /// What it is in the middle of.
+    fn activity(&self) -> Activity {
+        Activity::default()
+    }
 
     /// Whether it has taken the question of a call and may still answer it.
     fn holds(&self, _call: CallId) -> bool {

@@ -207,6 +207,10 @@ impl Run for ScriptRun {
         self.worker.calls().any(|known| known == call)
     }
 
+    fn activity(&self) -> vm::activity::Activity {
+        self.worker.activity(&self.program)
+    }
+
     fn holds(&self, call: vm::CallId) -> bool {
         self.worker.holds(call)
     }

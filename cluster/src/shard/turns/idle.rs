@@ -1,17 +1,21 @@
-//! Instances that receive nothing for a time end: the option `idle` of a worker.
+//! The option `idle`: ends instances that receive nothing for a time.
 //!
-//! Before it: the beginning of a run, and the timer that it sets. After it: `ends`.
-//! Guarantees: a message costs nothing, because the timer is only set anew when it fires; the end is a step
-//! of history; one in whose mailbox messages wait goes on. Leaves to others: noting when an instance received something (`deliver`, `answers`).
+//! A message costs nothing, because the timer is only set again when it fires. The end is a step of history. Work in
+//! progress postpones the end, and a run that would leave something unfinished is cancelled instead of completed, so
+//! that its sagas are undone and nobody mistakes it for a success.
 
 use transport::{Address, HopKind};
+use vm::activity::Activity;
 
 use crate::engine::WorkerFacts;
-use crate::record::{Idle, InstanceStatus, TurnInput, TurnOutcome};
+use crate::record::{Idle, InstanceRecord, InstanceStatus, TurnInput, TurnOutcome};
 use crate::shard::state::hot::Instance;
 use crate::shard::state::timers::TimerKind;
 use crate::shard::turns::turn::Given;
-use crate::shard::{ShardError, Workers};
+use crate::shard::{Records, ShardError, Workers};
+
+/// The key of the sender that history shows when `idle` cancels a run.
+const SENDER_KEY: &str = "~idle";
 
 impl Workers {
     /// Begins to watch an instance whose run begins.
@@ -25,8 +29,11 @@ impl Workers {
     }
 
     fn look_again(&mut self, instance: &mut Instance, after_ms: u64) {
-        let record = &mut instance.record;
-        let due_ms = record.heard_ms.saturating_add(after_ms);
+        let due_ms = instance.record.heard_ms.saturating_add(after_ms);
+        self.check_idle_at(&mut instance.record, after_ms, due_ms);
+    }
+
+    fn check_idle_at(&mut self, record: &mut InstanceRecord, after_ms: u64, due_ms: u64) {
         record.idle = Some(Idle { after_ms, due_ms });
         self.timers.set(
             &mut *self.outbox.records.store,
@@ -53,13 +60,57 @@ impl Workers {
             return Ok(());
         };
         record.idle = None;
-        if record.mailbox.waiting > 0 || record.is_paused {
-            record.heard_ms = self.outbox.records.now_ms;
+        let now_ms = self.outbox.records.now_ms;
+        let activity = self.activity(&mut instance)?;
+        let record = &mut instance.record;
+        if record.mailbox.waiting > 0 || record.is_paused || activity.is_working {
+            record.heard_ms = now_ms;
         }
-        if record.heard_ms.saturating_add(idle.after_ms) > self.outbox.records.now_ms {
+        if record.heard_ms.saturating_add(idle.after_ms) > now_ms {
             self.look_again(&mut instance, idle.after_ms);
+        } else if let Some(end_ms) = end_of_long_delay(record, &activity, idle.after_ms) {
+            // What follows the delay gets the full idle time. A message may end the delay early, so check meanwhile.
+            let next_ms = now_ms.saturating_add(idle.after_ms);
+            let due_ms = match end_ms <= next_ms {
+                true => end_ms.max(now_ms).saturating_add(idle.after_ms),
+                false => next_ms,
+            };
+            self.check_idle_at(record, idle.after_ms, due_ms);
+        } else if let Some(unfinished) = activity.unfinished {
+            let stamp = self.outbox.records.own_stamp(Some(&record.cause));
+            self.hot.put(place, instance, true);
+            self.cancel(address, (stamp, address.with_key(SENDER_KEY).ok()))?;
+            return self.explain_cancellation(address, unfinished);
         } else {
             self.end_in_silence(&mut instance)?;
+        }
+        self.hot.put(place, instance, true);
+        Ok(())
+    }
+
+    /// What a run is in the middle of, as far as the semantics in force take that into account.
+    fn activity(&mut self, instance: &mut Instance) -> Result<Activity, ShardError> {
+        if !self.outbox.records.idle_considers_work() {
+            return Ok(Activity::default());
+        }
+        self.outbox.load_run(instance)?;
+        let activity = instance.run.as_ref().map(|run| run.activity());
+        let mut activity = activity.unwrap_or_default();
+        activity.is_working |= instance.record.holds_still();
+        Ok(activity)
+    }
+
+    /// Adds the reason to the error of a run that `idle` has just cancelled. If its undos take time, only history has it.
+    fn explain_cancellation(
+        &mut self,
+        address: &Address,
+        unfinished: &str,
+    ) -> Result<(), ShardError> {
+        let Some((place, mut instance)) = self.take(address)? else {
+            return Ok(());
+        };
+        if let Some(error) = &mut instance.record.error {
+            error.message += &format!(" (its `idle` time ran out, and {unfinished})");
         }
         self.hot.put(place, instance, true);
         Ok(())
@@ -84,4 +135,24 @@ impl Workers {
             .note_without_turn(instance, &given, &TurnOutcome::Completed)?;
         self.end_run(instance, InstanceStatus::Completed, None, None)
     }
+}
+
+impl Records {
+    /// Before version 4, `idle` completed a run wherever it was.
+    fn idle_considers_work(&self) -> bool {
+        self.semantics >= vm::semantics::FOURTH
+    }
+}
+
+/// When a delay of a loop ends that is too long for the loop to have had a round since the last input. Later rounds do
+/// not postpone the end, or a heartbeat would keep its run alive forever.
+fn end_of_long_delay(record: &InstanceRecord, activity: &Activity, after_ms: u64) -> Option<u64> {
+    let idle_from_ms = record.heard_ms.saturating_add(after_ms);
+    let delays = record.timers.iter().filter(|timer| {
+        let began_ms = timer.cause.time.millis();
+        activity.loop_timers.contains(&timer.timer)
+            && began_ms < idle_from_ms
+            && began_ms.saturating_add(after_ms) < timer.due_ms
+    });
+    delays.map(|timer| timer.due_ms).max()
 }

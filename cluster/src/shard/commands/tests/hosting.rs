@@ -1,5 +1,7 @@
 //! What the clock does to instances: schedules start them, silence ends them, time forgets them.
 
+mod idle;
+
 use vm::schedule::{Missed, Overlap, Schedule};
 
 use super::calls::Pair;

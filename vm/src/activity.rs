@@ -1,0 +1,84 @@
+//! What a waiting run is in the middle of. The host uses it to decide whether a run is idle, and to find deadlocks.
+
+use crate::commands::code::ControlCode;
+use crate::commands::instruction::{BlockKind, Instruction};
+use crate::program::Program;
+use crate::worker::{Branch, Wait, Worker};
+
+/// A summary of the waits of all branches of a run.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Activity {
+    /// It has work in progress that ends by itself: the wait for a slot of its `limit`, a child, a call with a timeout,
+    /// a delay, a debounce, a retry backoff, or the undos of a saga.
+    pub is_working: bool,
+    /// The timers of delays between the rounds of a `whileLoop`, as in a heartbeat. Such a loop may never end.
+    pub loop_timers: Vec<u64>,
+    /// What would be left unfinished if the run ended now.
+    pub unfinished: Option<&'static str>,
+}
+
+impl Worker {
+    /// What the run is in the middle of.
+    pub fn activity(&self, program: &Program) -> Activity {
+        let mut activity = Activity {
+            is_working: self.undoes()
+                || self.waits_for_place(program)
+                || !self.awaited_children().is_empty(),
+            ..Activity::default()
+        };
+        let Some(definition) = program.definition(self.definition) else {
+            return activity;
+        };
+        let code = &definition.code;
+        for branch in &self.branches {
+            match &branch.wait {
+                Wait::Time { timer } if self.is_loop_delay(code, branch) => {
+                    activity.loop_timers.push(*timer);
+                }
+                Wait::Time { .. } | Wait::Reply { timer: Some(_), .. } => {
+                    activity.is_working = true;
+                }
+                Wait::Message { .. } if is_debouncing(code, branch) => activity.is_working = true,
+                Wait::Reply { .. } => activity.unfinished = Some("a call had no reply"),
+                _ => {}
+            }
+        }
+        activity.unfinished = activity.unfinished.or_else(|| {
+            if self.leaves().0 > 0 {
+                Some("a saga was open")
+            } else if self.unanswered().next().is_some() {
+                Some("a caller was waiting for its reply")
+            } else if !activity.loop_timers.is_empty() && !self.accepts_messages() {
+                Some("a loop had not ended")
+            } else {
+                None
+            }
+        });
+        activity
+    }
+
+    /// Whether only replies can make the run continue, apart from the timeouts of its calls.
+    pub fn waits_only_for_replies(&self) -> bool {
+        let waits = self.branches.iter().map(|branch| &branch.wait);
+        let mut waits = waits.filter(|wait| wait.is_for_input()).peekable();
+        waits.peek().is_some() && waits.all(|wait| matches!(wait, Wait::Reply { .. }))
+    }
+
+    /// Whether a branch is in a `delay` that a loop repeats without receiving anything.
+    fn is_loop_delay(&self, code: &ControlCode, branch: &Branch) -> bool {
+        let instruction = code.instructions.get(branch.instruction as usize);
+        let parent = |branch: &&Branch| self.branches.get(branch.parent? as usize);
+        let innermost = std::iter::successors(Some(branch), parent)
+            .flat_map(|branch| branch.frames.iter().rev())
+            .filter_map(|frame| code.blocks.get(frame.0 as usize))
+            .find(|block| matches!(block.kind, BlockKind::Loop | BlockKind::Message { .. }));
+        matches!(instruction, Some(Instruction::Delay { .. }))
+            && innermost.is_some_and(|block| block.kind == BlockKind::Loop)
+    }
+}
+
+/// Whether a branch holds a message, and waits for a later one to replace it.
+fn is_debouncing(code: &ControlCode, branch: &Branch) -> bool {
+    let next = code.instructions.get(branch.instruction as usize + 1);
+    matches!(next, Some(Instruction::MessageReplace { .. }))
+}
