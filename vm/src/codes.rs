@@ -116,6 +116,7 @@ codes! {
     NEVER_AT_ONCE = "W0019" "items that are to run at a time and never wait";
     NO_STATE = "W0020" "a worker with queries and without a state";
     STARTS_AGAIN = "W0021" "a worker that a late message starts again";
+    DEADLOCK = "W0022" "runs that may wait for each other forever";
 }
 
 /// The code of the error with which a cancelled run ends.

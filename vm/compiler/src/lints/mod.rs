@@ -8,6 +8,7 @@
 mod at_once;
 mod circling;
 mod copies;
+mod deadlocks;
 mod early;
 mod endless;
 mod functions;
@@ -49,6 +50,8 @@ pub(crate) struct Worker<'a> {
     pub(crate) queried: bool,
     /// Whether it is found by labels.
     pub(crate) labelled: bool,
+    /// Its option `limit`.
+    pub(crate) limit: Option<&'a vm::data::Data>,
     /// The call of `act`.
     pub(crate) span: Span,
     pub(crate) tree: &'a Command,
@@ -76,5 +79,6 @@ pub(crate) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
     found.extend(states::check(trees));
     found.extend(numbers::check(trees));
     found.extend(queries::check(trees));
+    found.extend(deadlocks::check(trees));
     found
 }

@@ -259,6 +259,7 @@ fn lint_trees<'p>(
         says_reuse: spec.says_reuse,
         queried: !spec.beginning.queries.is_empty(),
         labelled: spec.beginning.labels.is_some(),
+        limit: spec.beginning.limit.as_ref().map(|(_, rule)| rule),
         span: spec.span,
         tree,
     });
