@@ -65,6 +65,11 @@ pub trait Program: Send + Sync {
     /// When runs of a worker are started by the clock.
     fn schedule(&self, worker: &str) -> Option<&vm::schedule::Schedule>;
 
+    /// Whether a worker has the option `limit`.
+    fn is_limited(&self, _worker: &str) -> bool {
+        false
+    }
+
     /// A run that was not started. None where the program has no such worker.
     fn start(&self, worker: &str, address: &Address, run: [u8; 16]) -> Option<Box<dyn Run>>;
 
@@ -377,7 +382,7 @@ impl Ran {
 pub struct Thrown {
     /// As it is kept.
     pub failure: Failure,
-    /// What `fail` was given, or what was thrown. It is told, and not kept.
+    /// What `fail` was given, or what was thrown, for other workers. Clients get the JSON in `failure`.
     pub value: Option<vm::Data>,
 }
 

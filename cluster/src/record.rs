@@ -4,6 +4,7 @@
 //! Guarantees: every record is postcard behind a version byte, so that a later version can tell.
 //! Leaves to others: under which keys they stand (`keys`).
 
+mod failure;
 mod labels;
 mod meta;
 mod service;
@@ -18,6 +19,7 @@ use vm::reactive::Part;
 use crate::limits::BODY_BYTES_MAX;
 use crate::message::{Body, Message, ProgramId};
 
+pub use failure::{Failure, StackLine};
 pub use labels::LabelsRecord;
 pub(crate) use meta::Meta;
 pub use meta::ShardIdentity;
@@ -58,41 +60,6 @@ pub fn seen_status<'a>(status: &'a str, error: Option<&Failure>) -> &'a str {
     match is_cancelled && status == InstanceStatus::Killed.as_str() {
         true => "cancelled",
         false => status,
-    }
-}
-
-/// One line of a script's stack.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StackLine {
-    /// The function; empty for code outside one.
-    pub function: String,
-    /// The file.
-    pub file: String,
-    /// The line, from 1.
-    pub line: u32,
-    /// The column, from 1.
-    pub column: u32,
-}
-
-/// An error as it is kept: of a script, or of the runtime.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Failure {
-    /// A stable code.
-    pub code: String,
-    /// What happened.
-    pub message: String,
-    /// The script's stack, innermost first; empty where no script ran.
-    pub stack: Vec<StackLine>,
-}
-
-impl Failure {
-    /// A failure outside any script.
-    pub fn new(code: &str, message: impl Into<String>) -> Failure {
-        Failure {
-            code: code.to_owned(),
-            message: message.into(),
-            stack: Vec::new(),
-        }
     }
 }
 

@@ -11,9 +11,12 @@ use vm::text::Text;
 
 use super::Thrown;
 use crate::codes;
-use crate::limits::BODY_BYTES_MAX;
+use crate::limits::{BODY_BYTES_MAX, FAILURE_TEXT_BYTES_MAX};
 use crate::message::Body;
 use crate::record::{Failure, InstanceStatus};
+
+/// The largest value of a failure that is stored, as JSON. A step has room for it beside its input and the error's text.
+const VALUE_BYTES_MAX: usize = FAILURE_TEXT_BYTES_MAX / 2;
 
 /// The notice of an end.
 pub(crate) fn notice(
@@ -105,6 +108,23 @@ pub(crate) fn error(thrown: &Thrown, with_value: bool) -> Data {
     })
 }
 
+/// Stores the value of a failure with it, so that clients can read it.
+pub(super) fn keep_value(thrown: &mut Thrown) {
+    let is_value = |value: &&Data| !matches!(value, Data::Undefined | Data::Error(_));
+    let Some(value) = thrown.value.as_ref().filter(is_value) else {
+        return;
+    };
+    let fits = value.shape().byte_count as usize <= 4 * VALUE_BYTES_MAX;
+    let json = fits.then(|| value.to_json());
+    match json.filter(|json| json.len() <= VALUE_BYTES_MAX) {
+        Some(json) => thrown.failure.value = Some(json.into()),
+        None => {
+            let kib = VALUE_BYTES_MAX / 1024;
+            thrown.failure.message += &format!(" (its value is over {kib} KiB, and is not stored)");
+        }
+    }
+}
+
 fn can_be_told(value: &Data) -> bool {
     let shape = value.shape();
     let is_nothing = matches!(value, Data::Undefined | Data::Error(_));
@@ -123,6 +143,15 @@ mod tests {
     fn told(value: Option<Data>, with_value: bool) -> String {
         let failure = Failure::new("E0305", "no luck");
         error(&Thrown { failure, value }, with_value).to_json()
+    }
+
+    #[test]
+    fn a_value_that_is_too_large_to_store_is_mentioned() {
+        let mut thrown = Thrown::from(Failure::new("E0305", "no luck"));
+        thrown.value = Some(Data::text("x".repeat(VALUE_BYTES_MAX)));
+        keep_value(&mut thrown);
+        assert_eq!(thrown.failure.value, None);
+        assert!(thrown.failure.message.contains("over 512 KiB"));
     }
 
     #[test]

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use transport::{Address, MessageId};
+use vm::commands::instruction::Operand;
 use vm::data::Address as ScriptAddress;
 use vm::limits::Limits;
 use vm::options::{RestartFrom, RestartPolicy, Reuse};
@@ -144,6 +145,11 @@ impl Program for Script {
         self.0.worker(worker)?.options.schedule.as_ref()
     }
 
+    fn is_limited(&self, worker: &str) -> bool {
+        let worker = self.0.worker(worker);
+        worker.is_some_and(|worker| worker.code.operands.contains(&Operand::Gate))
+    }
+
     fn start(&self, worker: &str, address: &Address, run: [u8; 16]) -> Option<Box<dyn Run>> {
         let identity = vm::Identity {
             address: script_address(address),
@@ -188,6 +194,11 @@ impl Run for ScriptRun {
             console: Vec::new(),
             instructions: turn.used.instructions,
         };
+        if let End::Failed(thrown) | End::Trapped(thrown) = &mut ran.end
+            && context.semantics >= vm::semantics::FOURTH
+        {
+            super::exit::keep_value(thrown);
+        }
         for note in turn.notes {
             match note {
                 vm::Note::Dropped => ran.dropped = true,
@@ -381,6 +392,7 @@ fn failure(error: &vm::ScriptError) -> Failure {
         code: error.code.clone(),
         message: error.message.clone(),
         stack: lines.collect(),
+        value: None,
     }
 }
 
