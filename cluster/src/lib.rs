@@ -11,6 +11,7 @@
 mod address;
 pub mod builtin;
 pub mod codes;
+pub mod deadlock;
 pub mod engine;
 mod entries;
 mod hash;

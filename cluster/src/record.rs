@@ -5,8 +5,10 @@
 //! Leaves to others: under which keys they stand (`keys`).
 
 mod failure;
+pub(crate) mod gate;
 mod labels;
 mod meta;
+mod missed;
 mod service;
 mod standing;
 
@@ -23,6 +25,7 @@ pub use failure::{Failure, StackLine};
 pub use labels::LabelsRecord;
 pub(crate) use meta::Meta;
 pub use meta::ShardIdentity;
+pub use missed::{MissReason, MissedTimes};
 pub(crate) use service::DispatcherRecord;
 pub(crate) use standing::Counted;
 pub use standing::{Census, Standing};

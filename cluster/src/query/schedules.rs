@@ -5,6 +5,7 @@
 use transport::Address;
 
 use crate::keys::{self, QueryError, decode};
+use crate::record::MissedTimes;
 use crate::store::StateRead;
 
 /// Whether an operator has paused it.
@@ -28,4 +29,17 @@ pub fn scheduled_run(
     let (from, until) = (keys::scheduled(name, 0), keys::scheduled(name, u64::MAX));
     let first = reader.scan(&from, Some(&until), 1)?.into_iter().next();
     first.map(|(key, bytes)| decode(&key, &bytes)).transpose()
+}
+
+impl MissedTimes {
+    /// The latest times of a schedule that started no run, oldest first.
+    ///
+    /// # Errors
+    ///
+    /// The store's, or a corrupt record.
+    pub fn of(reader: &dyn StateRead, name: &Address) -> Result<Vec<MissedTimes>, QueryError> {
+        let key = keys::missed_times(name);
+        let missed = reader.get(&key)?.map(|bytes| decode(&key, &bytes));
+        Ok(missed.transpose()?.unwrap_or_default())
+    }
 }

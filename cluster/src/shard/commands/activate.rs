@@ -26,6 +26,9 @@ pub(crate) fn apply(workers: &mut Workers, activate: &Activate) -> Result<Outcom
         let Ok(address) = Address::bare(activate.namespace.clone(), name.as_str()) else {
             continue;
         };
+        if program.is_some() {
+            workers.settle_schedule(&address)?;
+        }
         let tick = workers.outbox.programs.tick(&address);
         let record = NameRecord {
             program,
@@ -48,6 +51,10 @@ pub(crate) fn apply(workers: &mut Workers, activate: &Activate) -> Result<Outcom
             serve(workers, &address, program)?;
         } else {
             workers.outbox.records.resume_schedule(&address)?;
+            workers
+                .outbox
+                .records
+                .forget_missed(&address, &(0..=u64::MAX))?;
         }
     }
     workers.run_queue()?;

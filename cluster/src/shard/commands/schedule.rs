@@ -25,6 +25,12 @@ pub(crate) fn apply(shard: &mut Shard, request: &ScheduleRequest) -> Result<Outc
                 for time_ms in times {
                     workers.outbox.start_scheduled(name, program, *time_ms)?;
                 }
+                if let (Some(first_ms), Some(last_ms)) = (times.first(), times.last()) {
+                    workers
+                        .outbox
+                        .records
+                        .forget_missed(name, &(*first_ms..=*last_ms))?;
+                }
             }
         }
         workers.run_queue()?;

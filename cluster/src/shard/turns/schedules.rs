@@ -6,12 +6,14 @@
 //! next time is part of the state; what was missed is told by shard time, never by a node's clock.
 //! Leaves to others: reading crons (`vm`), waking up in time (the leader's driver).
 
+mod missed;
+
 use transport::Address;
 use vm::schedule::{Missed, Overlap, Schedule, tick_name};
 
 use crate::message::ProgramId;
 use crate::query::schedule_is_paused;
-use crate::record::Tick;
+use crate::record::{MissReason, Tick};
 use crate::shard::state::timers::TimerKind;
 use crate::shard::{Outbox, ShardError, Workers};
 
@@ -75,36 +77,76 @@ impl Workers {
         let Some((program, schedule)) = self.outbox.schedule_of(name)? else {
             return Ok(());
         };
-        let grace_ms = self.outbox.records.limits.schedule_grace_ms;
-        let due = match schedule_is_paused(&*self.outbox.records.store, name)? {
-            true => Vec::new(),
-            false => due_times(
-                &schedule,
-                tick.next_ms,
-                self.outbox.records.now_ms,
-                grace_ms,
-            ),
-        };
-        for time_ms in &due {
-            match schedule.overlap {
-                Overlap::Allow => {
-                    if let Ok(child) = name.with_key(tick_name(*time_ms)) {
-                        self.outbox.start_root(child, program);
-                    }
-                }
-                Overlap::Skip => self.outbox.start_alone(name, program, *time_ms)?,
+        let records = &mut self.outbox.records;
+        let now_ms = records.now_ms;
+        let (due, reason) = match schedule_is_paused(&*records.store, name)? {
+            true => (Vec::new(), MissReason::Paused),
+            false => {
+                let grace_ms = records.limits.schedule_grace_ms;
+                (
+                    due_times(&schedule, tick.next_ms, now_ms, grace_ms),
+                    MissReason::Unavailable,
+                )
             }
+        };
+        let missed_until_ms = due
+            .first()
+            .map_or(now_ms, |first_ms| first_ms.saturating_sub(1));
+        records.note_missed(name, &schedule, tick.next_ms..=missed_until_ms, reason)?;
+        for time_ms in &due {
+            self.outbox
+                .start_due(name, (program, &schedule), *time_ms)?;
         }
         let done_until_ms = match due.last() {
             Some(last) if due.len() == STARTS_PER_JOB => *last,
-            _ => self.outbox.records.now_ms,
+            _ => now_ms,
         };
         self.next_tick(name, tick.slot, schedule.next_after(done_until_ms));
+        Ok(())
+    }
+
+    /// Handles the times that are due before a deploy replaces the timer. After an outage the deploy may come first.
+    pub(crate) fn settle_schedule(&mut self, name: &Address) -> Result<(), ShardError> {
+        if !self.outbox.records.accounts_for_missed_times() {
+            return Ok(());
+        }
+        let before = self.outbox.programs.tick(name);
+        self.tick_schedule(name)?;
+        let after = self.outbox.programs.tick(name);
+        if before != after {
+            self.unschedule(before);
+        }
+        // More times may be due than one job starts.
+        if let (Some(tick), Some((_, schedule))) = (after, self.outbox.schedule_of(name)?) {
+            let records = &mut self.outbox.records;
+            let rest = tick.next_ms..=records.now_ms;
+            records.note_missed(name, &schedule, rest, MissReason::Unavailable)?;
+        }
         Ok(())
     }
 }
 
 impl Outbox {
+    fn start_due(
+        &mut self,
+        name: &Address,
+        (program, schedule): (ProgramId, &Schedule),
+        time_ms: u64,
+    ) -> Result<(), ShardError> {
+        if schedule.overlap == Overlap::Skip {
+            if !self.start_alone(name, program, time_ms)? {
+                let time = time_ms..=time_ms;
+                self.records
+                    .note_missed(name, schedule, time, MissReason::Overlap)?;
+            }
+        } else if self.starts_in_order(name, program)? {
+            self.start_scheduled(name, program, time_ms)?;
+        } else if let Ok(child) = name.with_key(tick_name(time_ms)) {
+            self.start_root(child, program);
+        }
+        Ok(())
+    }
+
     pub(in crate::shard) fn schedule_of(
         &mut self,
         name: &Address,

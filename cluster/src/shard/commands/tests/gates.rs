@@ -1,10 +1,13 @@
 //! Workers with the option `limit`: whoever starts them, and however they end.
 
+mod deadlocks;
+
 use super::calls::Pair;
 use super::next_runs::{emitted, follow, replays};
 use super::scripts::{bench as old_bench, body, deploy, say};
 use super::*;
 use crate::entries::command::{ChannelAcked, Meet};
+use crate::keys;
 
 const JOB: &str = "
 export const Job = act((self, { outbox, fail }) => waitFor(m => true, m => sequence(() => [
@@ -191,11 +194,52 @@ fn a_run_asks_again_where_its_gate_may_have_forgotten_it() {
     assert_eq!(emitted(&pair.0[there], &far).len(), 1);
 }
 
+const PACED: &str =
+    "export const Job = act((self, { outbox }) => waitFor(m => true, send(outbox, 1)),
+  { limit: { starts: 3, every: 1000 } });";
+
+/// The times at which runs begin if one comes at 0 and six come at 900. The shard follows `version` from 800 on.
+fn start_times(first_version: u32, version: u32) -> Vec<u64> {
+    let mut bench = bench(PACED);
+    bench.one(Command::Follow(first_version));
+    let all = [
+        "Job/0", "Job/1", "Job/2", "Job/3", "Job/4", "Job/5", "Job/6",
+    ];
+    let mut times = Vec::new();
+    for time_ms in (0..=3000).step_by(100) {
+        match time_ms {
+            0 => drop(say(&mut bench, all[0], "1")),
+            800 => drop(bench.one(Command::Follow(version))),
+            900 => all[1..]
+                .iter()
+                .for_each(|job| drop(say(&mut bench, job, "1"))),
+            1500 => bench.reopen(Arc::new(crate::engine::script::ScriptEngine)),
+            _ => {}
+        }
+        let known: Vec<&str> = all
+            .into_iter()
+            .filter(|job| bench.view(job).is_some())
+            .collect();
+        times.resize(begun(&bench, &known).len(), time_ms);
+        bench.pass(100);
+    }
+    times
+}
+
+#[test]
+fn no_window_has_more_starts_than_the_rate() {
+    let sliding = [0, 900, 900, 1000, 1900, 1900, 2000];
+    assert_eq!(start_times(4, 4), sliding);
+    assert_eq!(start_times(3, 4), sliding, "across an upgrade");
+    assert_eq!(start_times(3, 3), [0, 900, 900, 1000, 1000, 1000, 2000]);
+}
+
 #[test]
 fn a_gate_that_nobody_needs_leaves_nothing() {
     let mut bench = bench(
         "export const Job = act((self, { outbox }) => send(outbox, 1), { limit: { runs: 1, starts: 2, every: 100 } });",
     );
+    bench.one(Command::Follow(vm::semantics::LATEST));
     let all = ["Job/1", "Job/2", "Job/3"];
     for job in all {
         let door = bench.door();
@@ -211,7 +255,13 @@ fn a_gate_that_nobody_needs_leaves_nothing() {
     assert_eq!(begun(&bench, &all), all);
     bench.pass(100);
     let store = bench.shard.store();
-    for family in [crate::keys::GATE, crate::keys::AT_GATE, crate::keys::PLACE] {
+    for family in [
+        keys::GATE,
+        keys::AT_GATE,
+        keys::PLACE,
+        keys::GATE_STARTS,
+        keys::SLOT_HOLDER,
+    ] {
         let left = store.scan(&[family], Some(&[family + 1]), 1).unwrap();
         assert!(left.is_empty(), "{}", char::from(family));
     }

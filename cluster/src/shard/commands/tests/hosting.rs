@@ -1,6 +1,7 @@
 //! What the clock does to instances: schedules start them, silence ends them, time forgets them.
 
 mod idle;
+mod missed;
 
 use vm::schedule::{Missed, Overlap, Schedule};
 

@@ -5,91 +5,16 @@
 //! is. After the loss of a quorum more runs than that may work for a while, but no place is lost, and no run waits for ever.
 //! Leaves to others: what the script says (`compiler`), who calls (`vm`).
 
-use serde::{Deserialize, Serialize};
 use transport::{Address, ShardId, Stamp};
-use vm::{CallId, Data, Intent};
+use vm::{CallId, Intent};
 
-use crate::address::group_of;
 use crate::codes;
 use crate::keys::{self, decode};
 use crate::message::{Body, Message, Parcel};
+use crate::record::gate::{Gate, Question, RecentStarts, Rule, Waiting};
 use crate::record::{Failure, InstanceRecord, InstanceStatus, MessageFate};
 use crate::shard::state::timers::TimerKind;
 use crate::shard::{Outbox, Records, ShardError, Workers};
-
-/// How many runs there may be, and how many may begin in a time.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Rule {
-    runs: Option<u32>,
-    /// So many in each of these times, in milliseconds.
-    starts: Option<(u32, u64)>,
-    /// Whether each group of keys is counted by itself.
-    by_group: bool,
-}
-
-/// What a gate counts, for one group of keys or for all.
-#[derive(Debug, Default, Serialize, Deserialize)]
-struct Gate {
-    rule: Rule,
-    /// The runs that have begun, where their number is limited, with the shards in which they are.
-    inside: Vec<(ShardId, [u8; 16])>,
-    /// The number of the next run that waits.
-    next: u64,
-    /// Since when starts are counted, and how many there were.
-    since_ms: u64,
-    begun: u32,
-}
-
-/// A run that waits.
-#[derive(Debug, Serialize, Deserialize)]
-struct Waiting {
-    from: Address,
-    call: CallId,
-    stamp: Stamp,
-}
-
-/// What a run has asked its gate: the gate, what it said, who it is, and by which call.
-type Question = (Address, Body, Address, CallId);
-
-impl Rule {
-    /// What the first command of a run says.
-    fn read(body: &Body) -> Rule {
-        let said = body.data().unwrap_or_default();
-        let number = |name: &str| match said.property(name) {
-            Some(Data::Number(number)) => Some(*number as u64),
-            _ => None,
-        };
-        let count = |name: &str| number(name).map(|count| count.min(u64::from(u32::MAX)) as u32);
-        Rule {
-            runs: count("runs"),
-            starts: count("starts").zip(number("every")),
-            by_group: said.property("per").is_some(),
-        }
-    }
-
-    /// What gives a place back needs to say.
-    fn place(self) -> Body {
-        match self.by_group {
-            true => {
-                let per = Data::object_from([("per", Data::from("group"))]);
-                Body::from_data(per.unwrap_or_default())
-            }
-            false => Body::default(),
-        }
-    }
-}
-
-impl Gate {
-    /// Whether one more run may begin.
-    fn has_room(&self) -> bool {
-        let begun = self.rule.starts.is_none_or(|(most, _)| self.begun < most);
-        let inside = self
-            .rule
-            .runs
-            .is_none_or(|most| self.inside.len() < most as usize);
-        begun && inside
-    }
-}
 
 impl Workers {
     /// A run asks to begin, or has ended.
@@ -99,15 +24,7 @@ impl Workers {
             return self.outbox.send_to(home, &Parcel::Message(message));
         }
         let rule = Rule::read(&message.body);
-        let key = message
-            .from
-            .as_ref()
-            .and_then(Address::key)
-            .unwrap_or_default();
-        let group = match rule.by_group {
-            true => crate::hash::key(message.to.namespace(), group_of(key)),
-            false => 0,
-        };
+        let group = rule.group(message.from.as_ref().unwrap_or(&message.to));
         let at = (message.to.clone(), group);
         let mut gate = self.outbox.records.gate(&at)?;
         match (message.intent, &message.from) {
@@ -122,6 +39,7 @@ impl Workers {
                 self.outbox
                     .records
                     .note_message(&message, MessageFate::Waiting);
+                self.outbox.notify_schedule(from, &message.stamp)?;
             }
             // It waits already, and its worker has another limit now.
             (Intent::Tell, Some(_)) => self.take_rule(&at, &mut gate, rule),
@@ -155,16 +73,42 @@ impl Workers {
                 self.timers
                     .set(store, TimerKind::Gate, name, *group, due_ms, address);
             }
-            None => gate.begun = 0,
+            None => (gate.begun, gate.recent) = (0, RecentStarts::default()),
         }
     }
 
-    /// The time is over in which starts were counted.
+    /// The oldest start has left the window of a rate limit. Before version 4 the window was fixed, and all starts left it.
     pub(crate) fn gate_time(&mut self, address: Address, group: u64) -> Result<(), ShardError> {
         let at = (address, group);
         let mut gate = self.outbox.records.gate(&at)?;
         gate.begun = 0;
+        if let Some((_, every_ms)) = gate.rule.starts {
+            gate.recent.expire(self.outbox.records.now_ms, every_ms);
+            if let Some(oldest_ms) = gate.recent.oldest_ms() {
+                gate.begun = gate.recent.count();
+                self.count_from(&at, &mut gate, oldest_ms, every_ms);
+            }
+        }
         self.open_gate(&at, gate)
+    }
+
+    /// Sets the timer for when a start leaves the window.
+    fn count_from(
+        &mut self,
+        (address, group): &(Address, u64),
+        gate: &mut Gate,
+        since_ms: u64,
+        every_ms: u64,
+    ) {
+        gate.since_ms = since_ms;
+        self.timers.set(
+            &mut *self.outbox.records.store,
+            TimerKind::Gate,
+            crate::hash::key(address.namespace(), address.name()),
+            *group,
+            since_ms.saturating_add(every_ms),
+            address,
+        );
     }
 
     /// Lets runs begin as long as there is room, and keeps the gate as it is then.
@@ -177,6 +121,7 @@ impl Workers {
             };
             self.begin_at(at, &mut gate, waiting)?;
         }
+        self.outbox.records.keep_starts(at, &gate);
         let is_idle = !waits && gate.inside.is_empty() && gate.begun == 0;
         self.outbox
             .records
@@ -187,28 +132,30 @@ impl Workers {
     /// Tells a run that it may begin.
     fn begin_at(
         &mut self,
-        (address, group): &(Address, u64),
+        at: &(Address, u64),
         gate: &mut Gate,
         waiting: Waiting,
     ) -> Result<(), ShardError> {
-        let now_ms = self.outbox.records.now_ms;
+        let (address, now_ms) = (&at.0, self.outbox.records.now_ms);
         if gate.rule.runs.is_some() {
-            let home = self.outbox.records.shard_of(&waiting.from);
-            gate.inside.push((home, waiting.call.run));
+            let records = &mut self.outbox.records;
+            gate.inside
+                .push((records.shard_of(&waiting.from), waiting.call.run));
+            if records.names_holders() {
+                let holder = keys::encode_record(&waiting.from);
+                records
+                    .store
+                    .put(&keys::slot_holder(&waiting.call.run), holder);
+            }
         }
         if let Some((_, every_ms)) = gate.rule.starts {
             if gate.begun == 0 {
-                gate.since_ms = now_ms;
-                self.timers.set(
-                    &mut *self.outbox.records.store,
-                    TimerKind::Gate,
-                    crate::hash::key(address.namespace(), address.name()),
-                    *group,
-                    now_ms.saturating_add(every_ms),
-                    address,
-                );
+                self.count_from(at, gate, now_ms, every_ms);
             }
             gate.begun += 1;
+            if self.outbox.records.slides_windows() {
+                gate.recent.add(now_ms, every_ms);
+            }
         }
         let stamp = self.outbox.records.own_stamp(Some(&waiting.stamp));
         let fate = MessageFate::Acknowledged {
@@ -236,14 +183,19 @@ impl Workers {
     ) -> Result<(), ShardError> {
         let here = self.outbox.records.identity.shard;
         for (key, bytes) in crate::shard::scan_all(&*self.outbox.records.store, keys::GATE)? {
-            let (at, mut gate): ((Address, u64), Gate) = decode(&key, &bytes)?;
-            gate.inside.retain(|(shard, _)| match of {
-                Some(forgetful) => *shard != forgetful,
-                None => *shard == here,
-            });
+            let (at, _): ((Address, u64), Gate) = decode(&key, &bytes)?;
+            let mut gate = self.outbox.records.gate(&at)?;
+            let is_forgotten = |(shard, _): &mut (ShardId, [u8; 16])| match of {
+                Some(forgetful) => *shard == forgetful,
+                None => *shard != here,
+            };
+            for (_, run) in gate.inside.extract_if(.., is_forgotten) {
+                self.outbox.records.forget_holder(&run);
+            }
             self.open_gate(&at, gate)?;
         }
-        Ok(())
+        // A notification that a schedule waits for may be lost as well.
+        self.outbox.resume_due_runs()
     }
 
     /// Has runs ask again that wait at gates of one other shard, or of all others: their question may be lost, or its answer.
@@ -373,8 +325,43 @@ impl Records {
         let Some(bytes) = self.store.get(&key)? else {
             return Ok(Gate::default());
         };
-        let (_, gate): ((Address, u64), Gate) = decode(&key, &bytes)?;
+        let (_, mut gate): ((Address, u64), Gate) = decode(&key, &bytes)?;
+        if self.slides_windows() && gate.begun > 0 {
+            let key = keys::gate_starts(address, *group);
+            let recent = self.store.get(&key)?.map(|bytes| decode(&key, &bytes));
+            let mut recent: RecentStarts = recent.transpose()?.unwrap_or_default();
+            recent.adopt(&gate);
+            gate.recent = recent;
+            gate.has_stored_starts = true;
+        }
         Ok(gate)
+    }
+
+    /// Whether rate limits count the starts in a sliding window. A fixed one admits twice the rate around its end.
+    fn slides_windows(&self) -> bool {
+        self.semantics >= vm::semantics::FOURTH
+    }
+
+    /// Whether the addresses of runs that hold slots are stored, to find deadlocks.
+    fn names_holders(&self) -> bool {
+        self.semantics >= vm::semantics::FOURTH
+    }
+
+    fn forget_holder(&mut self, run: &[u8; 16]) {
+        if self.names_holders() {
+            self.store.delete(&keys::slot_holder(run));
+        }
+    }
+
+    fn keep_starts(&mut self, (address, group): &(Address, u64), gate: &Gate) {
+        let key = keys::gate_starts(address, *group);
+        if gate.recent.oldest_ms().is_some() {
+            let bytes = keys::encode_record(&gate.recent);
+            self.meta.link(keys::GATE_STARTS, &bytes);
+            self.store.put(&key, bytes);
+        } else if gate.has_stored_starts {
+            self.store.delete(&key);
+        }
     }
 
     fn keep_gate(&mut self, (address, group): &(Address, u64), gate: Option<&Gate>) {
@@ -416,6 +403,7 @@ impl Records {
         const PAGE: usize = 1000;
         if let Some(place) = gate.inside.iter().position(|(_, run)| *run == call.run) {
             gate.inside.remove(place);
+            self.forget_holder(&call.run);
             return Ok(());
         }
         let (mut from, until) = range(at);

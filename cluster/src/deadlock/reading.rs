@@ -1,0 +1,166 @@
+//! Reads one node of the wait-for graph from the state of its shard.
+
+use std::sync::Arc;
+
+use transport::Address;
+
+use super::{Blocked, Node, Wait};
+use crate::address::DEFAULT_KEY;
+use crate::engine::script;
+use crate::keys::{self, QueryError, decode};
+use crate::limits::PAGE_ROWS_MAX;
+use crate::message::{Message, ProgramId};
+use crate::record::gate::{Gate, Question, Rule, Waiting};
+use crate::record::{InstanceRecord, InstanceStatus};
+use crate::store::StateRead;
+use crate::{large, query};
+
+/// What a node waits for; none if it can continue by itself, or that is not known. `program` loads a program.
+///
+/// # Errors
+///
+/// The store's, or a corrupt record.
+pub fn read(
+    reader: &dyn StateRead,
+    node: &Node,
+    program: impl FnOnce(ProgramId) -> Result<Option<Arc<vm::Program>>, QueryError>,
+) -> Result<Option<Blocked>, QueryError> {
+    let key = match node {
+        Node::Gate(address, group) => return full_gate(reader, address, *group),
+        Node::Instance(address) => keys::instance(address),
+    };
+    let Some((bytes, _)) = large::get(reader, &key)? else {
+        return Ok(None);
+    };
+    let record: InstanceRecord = decode(&key, &bytes)?;
+    if record.status != InstanceStatus::Running || record.rests_until_ms.is_some() {
+        return Ok(None);
+    }
+    match program(record.program)? {
+        Some(program) => blocked_run(reader, &record, &program),
+        None => Ok(None),
+    }
+}
+
+fn blocked_run(
+    reader: &dyn StateRead,
+    record: &InstanceRecord,
+    program: &vm::Program,
+) -> Result<Option<Blocked>, QueryError> {
+    let run = record
+        .snapshot
+        .as_ref()
+        .and_then(|snapshot| script::run(program, snapshot).ok());
+    let Some(run) = run.filter(vm::Worker::waits_only_for_replies) else {
+        return Ok(None);
+    };
+    let namespace = record.address.namespace();
+    let instance = |text: &str| {
+        let address = Address::parse(namespace.clone(), text).ok()?;
+        address
+            .with_key(address.key().unwrap_or(DEFAULT_KEY))
+            .ok()
+            .map(Node::Instance)
+    };
+    let gate = gate_of(reader, record)?;
+    let mut callees = run.asked_workers(program);
+    let mut waits = Vec::new();
+    if run.waits_for_place(program) {
+        waits.extend(gate.clone().map(Wait::For));
+    } else {
+        let (requests, children) = (run.requests(), run.awaited_children());
+        for call in run.calls() {
+            match requests.iter().find(|(request, _)| *request == call) {
+                Some((_, child)) if children.contains(child) => {
+                    waits.extend(instance(&child.to_string()).map(Wait::For));
+                    continue;
+                }
+                // To a script, a worker of another program looks like a service.
+                Some((_, to)) => match query::active_program(reader, namespace, &to.name)? {
+                    Some(_) => callees.push(to.to_string()),
+                    None => return Ok(None),
+                },
+                None => {}
+            }
+            waits.push(Wait::Call(call));
+        }
+    }
+    let mut owes = Vec::new();
+    for (call, caller) in run.unanswered() {
+        owes.push(call);
+        callees.push(caller.to_string());
+    }
+    let mut neighbours: Vec<Node> = callees.iter().filter_map(|text| instance(text)).collect();
+    let mailbox = |number| keys::mailbox(record.slot, number);
+    let (from, until) = (mailbox(record.mailbox.first), mailbox(record.mailbox.next));
+    for (key, bytes) in query::page(reader, &from, Some(&until), PAGE_ROWS_MAX)? {
+        let message: Message = decode(&key, &bytes)?;
+        if let (Some(call), Some(caller)) = (message.intent.asks(), message.from) {
+            owes.push(call);
+            neighbours.push(Node::Instance(caller));
+        }
+    }
+    let parent = record
+        .watcher
+        .clone()
+        .filter(|parent| parent.key().is_some());
+    neighbours.extend(parent.map(Node::Instance).into_iter().chain(gate));
+    Ok((!waits.is_empty()).then(|| Blocked {
+        step: record.step,
+        story: Some(record.cause.root),
+        waits,
+        owes,
+        neighbours: neighbours.into_iter().map(|node| (node, None)).collect(),
+    }))
+}
+
+/// The gate at which a run waits, or of which it holds a slot.
+fn gate_of(reader: &dyn StateRead, record: &InstanceRecord) -> Result<Option<Node>, QueryError> {
+    let key = keys::place(record.slot);
+    let Some(bytes) = reader.get(&key)? else {
+        return Ok(None);
+    };
+    let (gate, rule, _, _): Question = decode(&key, &bytes)?;
+    Ok(Some(Node::Gate(
+        gate,
+        Rule::read(&rule).group(&record.address),
+    )))
+}
+
+fn full_gate(
+    reader: &dyn StateRead,
+    address: &Address,
+    group: u64,
+) -> Result<Option<Blocked>, QueryError> {
+    let key = keys::gate(address, group);
+    let Some(bytes) = reader.get(&key)? else {
+        return Ok(None);
+    };
+    let (_, gate): ((Address, u64), Gate) = decode(&key, &bytes)?;
+    if gate
+        .rule
+        .runs
+        .is_none_or(|most| gate.inside.len() < most as usize)
+    {
+        return Ok(None);
+    }
+    let mut blocked = Blocked::default();
+    for (_, run) in &gate.inside {
+        let key = keys::slot_holder(run);
+        // A run that got its slot before semantics version 4 is not known by its address.
+        let Some(bytes) = reader.get(&key)? else {
+            return Ok(None);
+        };
+        blocked
+            .waits
+            .push(Wait::For(Node::Instance(decode(&key, &bytes)?)));
+    }
+    let queue = |number| keys::at_gate(address, group, number);
+    for (key, bytes) in reader.scan(&queue(0), Some(&queue(u64::MAX)), PAGE_ROWS_MAX)? {
+        let waiting: Waiting = decode(&key, &bytes)?;
+        blocked
+            .neighbours
+            .push((Node::Instance(waiting.from), Some(waiting.stamp.root)));
+    }
+    Ok(Some(blocked))
+}

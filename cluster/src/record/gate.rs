@@ -1,0 +1,156 @@
+//! The stored state of the option `limit`: what a gate counts, and the runs that wait at it.
+
+use serde::{Deserialize, Serialize};
+use transport::{Address, ShardId, Stamp};
+use vm::{CallId, Data};
+
+use crate::address::group_of;
+use crate::message::Body;
+
+/// Entries of [`RecentStarts`] that are exact. Beyond them, starts within this fraction of the window share an entry.
+const EXACT_STARTS: usize = 128;
+
+/// How many runs there may be, and how many may begin in a time.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Rule {
+    pub(crate) runs: Option<u32>,
+    /// So many in each of these times, in milliseconds.
+    pub(crate) starts: Option<(u32, u64)>,
+    /// Whether each group of keys is counted by itself.
+    pub(crate) by_group: bool,
+}
+
+/// What a gate counts, for one group of keys or for all.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Gate {
+    pub(crate) rule: Rule,
+    /// The runs that have begun, where their number is limited, with the shards in which they are.
+    pub(crate) inside: Vec<(ShardId, [u8; 16])>,
+    /// The number of the next run that waits.
+    pub(crate) next: u64,
+    /// The time of the oldest start that counts, and how many count.
+    pub(crate) since_ms: u64,
+    pub(crate) begun: u32,
+    /// The times of these starts. They are stored in a record of their own.
+    #[serde(skip)]
+    pub(crate) recent: RecentStarts,
+    /// Whether the store may have that record.
+    #[serde(skip)]
+    pub(crate) has_stored_starts: bool,
+}
+
+/// A run that waits.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Waiting {
+    pub(crate) from: Address,
+    pub(crate) call: CallId,
+    pub(crate) stamp: Stamp,
+}
+
+/// What a run has asked its gate: the gate, what it said, who it is, and by which call.
+pub(crate) type Question = (Address, Body, Address, CallId);
+
+impl Rule {
+    /// What the first command of a run says.
+    pub(crate) fn read(body: &Body) -> Rule {
+        let said = body.data().unwrap_or_default();
+        let number = |name: &str| match said.property(name) {
+            Some(Data::Number(number)) => Some(*number as u64),
+            _ => None,
+        };
+        let count = |name: &str| number(name).map(|count| count.min(u64::from(u32::MAX)) as u32);
+        Rule {
+            runs: count("runs"),
+            starts: count("starts").zip(number("every")),
+            by_group: said.property("per").is_some(),
+        }
+    }
+
+    /// The group of keys in which a run is counted.
+    pub(crate) fn group(self, run: &Address) -> u64 {
+        match self.by_group {
+            true => crate::hash::key(run.namespace(), group_of(run.key().unwrap_or_default())),
+            false => 0,
+        }
+    }
+
+    /// What gives a place back needs to say.
+    pub(crate) fn place(self) -> Body {
+        match self.by_group {
+            true => {
+                let per = Data::object_from([("per", Data::from("group"))]);
+                Body::from_data(per.unwrap_or_default())
+            }
+            false => Body::default(),
+        }
+    }
+}
+
+impl Gate {
+    /// Whether one more run may begin.
+    pub(crate) fn has_room(&self) -> bool {
+        let begun = self.rule.starts.is_none_or(|(most, _)| self.begun < most);
+        let inside = self
+            .rule
+            .runs
+            .is_none_or(|most| self.inside.len() < most as usize);
+        begun && inside
+    }
+}
+
+/// The starts in the sliding window of a rate limit, oldest first: a time in milliseconds, and how many there were.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct RecentStarts(Vec<(u64, u32)>);
+
+impl RecentStarts {
+    /// Takes over the count of a fixed window, as semantics version 3 left it.
+    pub(crate) fn adopt(&mut self, gate: &Gate) {
+        if self.0.is_empty() && gate.begun > 0 {
+            self.0.push((gate.since_ms, gate.begun));
+        }
+    }
+
+    /// Adds a start. Merged starts count from the latest of them, so the rate is never exceeded.
+    pub(crate) fn add(&mut self, now_ms: u64, every_ms: u64) {
+        let width_ms = match self.0.len() < EXACT_STARTS {
+            true => 1,
+            false => every_ms.div_ceil(EXACT_STARTS as u64).max(1),
+        };
+        match self.0.last_mut() {
+            Some(last) if last.0 / width_ms == now_ms / width_ms => *last = (now_ms, last.1 + 1),
+            _ => self.0.push((now_ms, 1)),
+        }
+    }
+
+    /// Removes the starts that have left the window.
+    pub(crate) fn expire(&mut self, now_ms: u64, every_ms: u64) {
+        self.0
+            .retain(|(at_ms, _)| at_ms.saturating_add(every_ms) > now_ms);
+    }
+
+    pub(crate) fn count(&self) -> u32 {
+        self.0.iter().map(|(_, count)| count).sum()
+    }
+
+    pub(crate) fn oldest_ms(&self) -> Option<u64> {
+        self.0.first().map(|(at_ms, _)| *at_ms)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_high_rate_needs_few_entries_and_no_start_expires_early() {
+        const EVERY_MS: u64 = 10_000;
+        let mut starts = RecentStarts::default();
+        for now_ms in 1..=3 * EVERY_MS {
+            starts.expire(now_ms, EVERY_MS);
+            starts.add(now_ms, EVERY_MS);
+            let exact = now_ms.min(EVERY_MS) as u32;
+            assert!((exact..=exact + 100).contains(&starts.count()), "{now_ms}");
+            assert!(starts.0.len() <= 2 * EXACT_STARTS + 2);
+        }
+    }
+}

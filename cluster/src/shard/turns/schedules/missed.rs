@@ -1,0 +1,103 @@
+//! Records and logs the times of a schedule that start no run.
+
+use std::ops::RangeInclusive;
+
+use transport::Address;
+use vm::schedule::{Schedule, tick_name};
+
+use crate::entries::action::Action;
+use crate::keys;
+use crate::record::{MissReason, MissedTimes};
+use crate::shard::{Records, ShardError};
+
+/// Ranges of missed times that are kept for one schedule.
+const RANGES_MAX: usize = 20;
+
+/// Times of one range that are counted. Each takes a search in the calendar.
+const COUNTED_MAX: usize = 10_000;
+
+impl Records {
+    /// Notes that the times of a schedule in a range, which begins at one of them, start no run.
+    pub(super) fn note_missed(
+        &mut self,
+        name: &Address,
+        schedule: &Schedule,
+        range: RangeInclusive<u64>,
+        reason: MissReason,
+    ) -> Result<(), ShardError> {
+        if range.is_empty() {
+            return Ok(());
+        }
+        let (first_ms, until_ms) = range.into_inner();
+        let times = std::iter::successors(Some(first_ms), |time_ms| schedule.next_after(*time_ms));
+        let times = times.take_while(|time_ms| *time_ms <= until_ms);
+        let count = times.take(COUNTED_MAX).count() as u64;
+        let last_ms = schedule
+            .last_until(until_ms)
+            .unwrap_or(first_ms)
+            .max(first_ms);
+        let run = |time_ms| name.with_key(tick_name(time_ms));
+        if reason == MissReason::Unavailable
+            && self.observed
+            && let (Ok(first), Ok(last)) = (run(first_ms), run(last_ms))
+        {
+            self.actions.push(Action::Missed { first, last, count });
+        }
+        if !self.accounts_for_missed_times() {
+            return Ok(());
+        }
+        let mut missed = MissedTimes::of(&*self.store, name)?;
+        match missed.last_mut() {
+            Some(last)
+                if last.reason == reason && schedule.next_after(last.last_ms) == Some(first_ms) =>
+            {
+                last.last_ms = last_ms;
+                last.count += count;
+            }
+            _ => missed.push(MissedTimes {
+                first_ms,
+                last_ms,
+                count,
+                reason,
+            }),
+        }
+        if missed.len() > RANGES_MAX {
+            // Routine skips must not push an outage out of the list.
+            let routine = missed[..RANGES_MAX]
+                .iter()
+                .position(|times| times.reason != MissReason::Unavailable);
+            missed.remove(routine.unwrap_or(0));
+        }
+        self.keep_missed(name, &missed);
+        Ok(())
+    }
+
+    /// Forgets the missed times that lie within a range as a whole: they were backfilled, or their worker is gone.
+    pub(in crate::shard) fn forget_missed(
+        &mut self,
+        name: &Address,
+        range: &RangeInclusive<u64>,
+    ) -> Result<(), ShardError> {
+        let mut missed = MissedTimes::of(&*self.store, name)?;
+        let before = missed.len();
+        missed.retain(|times| !(range.contains(&times.first_ms) && range.contains(&times.last_ms)));
+        if missed.len() < before {
+            self.keep_missed(name, &missed);
+        }
+        Ok(())
+    }
+
+    /// Whether every time of a schedule starts a run or is recorded as missed.
+    pub(super) fn accounts_for_missed_times(&self) -> bool {
+        self.semantics >= vm::semantics::FOURTH
+    }
+
+    fn keep_missed(&mut self, name: &Address, missed: &[MissedTimes]) {
+        let (key, bytes) = (keys::missed_times(name), keys::encode_record(missed));
+        self.meta.link(keys::MISSED_TIMES, &bytes);
+        match missed.is_empty() {
+            true => self.store.delete(&key),
+            false => self.store.put(&key, bytes),
+        }
+    }
+}
