@@ -1,13 +1,15 @@
-//! What an ended run left is kept for a while, and then goes: its history, its output, the instance.
+//! What an ended run left is kept for a while, and then goes: its history, output and replies, and the instance.
 //!
 //! Before it: the end of a run, and the timer that it sets. After it: the store.
 //! Guarantees: one job removes a bounded part; of an instance that runs again only the steps of runs go
 //! that ended long enough ago; a daemon that failed stays, with its state. Leaves to others: how long that is (`retention` of the worker, or `ended_ms`).
 
+mod copies;
+
 use transport::Address;
 
 use crate::keys::{self, step};
-use crate::record::{InstanceRecord, InstanceStatus, LabelsRecord};
+use crate::record::{InstanceRecord, InstanceStatus, LabelsRecord, OutputRecord};
 use crate::shard::history::notes::forget_step;
 use crate::shard::state::hot::Instance;
 use crate::shard::state::queue::Job;
@@ -49,12 +51,16 @@ impl Workers {
         let Some((place, mut instance)) = self.take(address)? else {
             return Ok(());
         };
+        let is_explicit = self.outbox.has_own_retention(&instance.record)?;
         let record = &mut instance.record;
         let ended = record.status != InstanceStatus::Running && record.ended_ms == Some(ended_ms);
         let mut room = RETIRED_PER_JOB;
         while room > 0 && (ended || self.outbox.records.oldest_step_ended(record, ended_ms)?) {
             if record.history_first > record.step {
                 break;
+            }
+            if is_explicit {
+                self.outbox.records.remove_copies_of_oldest_step(record)?;
             }
             forget_step(
                 &mut *self.outbox.records.store,
@@ -63,13 +69,16 @@ impl Workers {
             )?;
             room -= 1;
         }
-        while ended && room > 0 && !record.output.is_empty() {
-            self.outbox
-                .records
-                .store
-                .delete(&keys::output(record.slot, record.output.first));
-            record.output.first += 1;
+        let records = &mut self.outbox.records;
+        while room > 0 && records.remove_oldest_output(record, ended, ended_ms)? {
             room -= 1;
+        }
+        if room > 0 && records.retires_everything() {
+            room -= records.remove_replies(record, ended_ms, room)?;
+        }
+        if room > 0 && is_explicit {
+            // What was in the mailbox when the run ended.
+            records.remove_dead_letters(&record.address, ended_ms)?;
         }
         if room == 0 {
             let instance_address = record.address.clone();
@@ -93,6 +102,31 @@ impl Workers {
 }
 
 impl Records {
+    /// Removes the oldest output if its time is over. `is_last` says that the instance has not run again since.
+    fn remove_oldest_output(
+        &mut self,
+        record: &mut InstanceRecord,
+        is_last: bool,
+        ended_ms: u64,
+    ) -> Result<bool, ShardError> {
+        if record.output.is_empty() || !(is_last || self.retires_everything()) {
+            return Ok(false);
+        }
+        let key = keys::output(record.slot, record.output.first);
+        if self.retires_everything()
+            && let Some(bytes) = self.store.get(&key)?
+        {
+            let output: OutputRecord = keys::decode(&key, &bytes)?;
+            if !is_last && (output.run == record.run || output.time_ms > ended_ms) {
+                return Ok(false);
+            }
+            self.store.delete(&keys::message(output.stamp.id));
+        }
+        self.store.delete(&key);
+        record.output.first += 1;
+        Ok(true)
+    }
+
     /// Whether the oldest step belongs to a run before the present or last one, that ended until then.
     pub(in crate::shard) fn oldest_step_ended(
         &self,

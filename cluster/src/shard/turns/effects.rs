@@ -187,7 +187,10 @@ impl Outbox {
                 self.read_source(record, (stamp, hops), watch, source, request)
             }
             Effect::Unsubscribe { watch } => self.leave_source(record, stamp, watch),
-            Effect::Respond { to, body } => self.records.reply_to_client(to, body),
+            Effect::Respond { to, body } => {
+                self.index_reply(record, to)?;
+                self.records.reply_to_client(to, body)
+            }
             Effect::SetTimer { .. } | Effect::CancelTimer { .. } => Ok(()),
         }
     }

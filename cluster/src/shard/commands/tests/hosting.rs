@@ -2,6 +2,7 @@
 
 mod idle;
 mod missed;
+mod retention;
 
 use vm::schedule::{Missed, Overlap, Schedule};
 

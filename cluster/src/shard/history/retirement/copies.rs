@@ -1,0 +1,138 @@
+//! Data of a run that is stored apart from its instance: replies to clients, and dead letters.
+//!
+//! Both have limits of their own. They are removed with the run only if its worker has the option `retention`, so other
+//! workers pay nothing for the index of replies, and keep their dead letters until somebody handles them.
+
+use transport::{Address, MessageId};
+
+use crate::entries::action::Action;
+use crate::keys::{self, decode, number_of, step};
+use crate::record::{DeadLetter, InstanceRecord, TurnInput, TurnOutcome};
+use crate::shard::{Outbox, Records, ShardError};
+
+/// One reply in so many, chosen by its hashed id, sweeps the index of its instance.
+const SWEEP_EVERY: u64 = 64;
+
+impl Outbox {
+    /// Whether the replies and dead letters of an instance are removed with its runs.
+    pub(super) fn has_own_retention(
+        &mut self,
+        record: &InstanceRecord,
+    ) -> Result<bool, ShardError> {
+        if !self.records.retires_everything() {
+            return Ok(false);
+        }
+        let program = self.held(record.program)?.ok();
+        let facts = program.and_then(|program| program.worker(&record.worker));
+        Ok(facts.is_some_and(|facts| facts.retention_ms.is_some()))
+    }
+
+    /// Notes whose reply a client gets. History cannot tell later, because its steps may be pruned early.
+    pub(in crate::shard) fn index_reply(
+        &mut self,
+        record: &InstanceRecord,
+        message: MessageId,
+    ) -> Result<(), ShardError> {
+        if !self.has_own_retention(record)? {
+            return Ok(());
+        }
+        let records = &mut self.records;
+        let key = keys::reply_index(record.slot, records.now_ms, message);
+        records.store.put(&key, keys::encode_record(&message));
+        // A run that never ends must not collect entries of replies that have expired.
+        if let Some(expired_ms) = records.now_ms.checked_sub(records.limits.message_ms)
+            && u64::from(message.0[15]).is_multiple_of(SWEEP_EVERY)
+        {
+            records.remove_replies(record, expired_ms, 4 * SWEEP_EVERY)?;
+        }
+        Ok(())
+    }
+}
+
+impl Records {
+    /// Before version 4, replies, dead letters and the output of earlier runs outlived the retention.
+    pub(super) fn retires_everything(&self) -> bool {
+        self.semantics >= vm::semantics::FOURTH
+    }
+
+    /// Removes at most `most` indexed replies that were given until a time, and returns how many.
+    pub(super) fn remove_replies(
+        &mut self,
+        record: &InstanceRecord,
+        until_ms: u64,
+        most: u64,
+    ) -> Result<u64, ShardError> {
+        let key = |time_ms| keys::reply_index(record.slot, time_ms, MessageId([0; 16]));
+        let until = key(until_ms.saturating_add(1));
+        let page = self.store.scan(&key(0), Some(&until), most as usize)?;
+        for (key, bytes) in &page {
+            self.store.delete(&keys::reply(decode(key, bytes)?));
+            self.store.delete(key);
+        }
+        Ok(page.len() as u64)
+    }
+
+    /// Removes the dead letter of the oldest step, and its reply, which may be older than the index or the option.
+    pub(super) fn remove_copies_of_oldest_step(
+        &mut self,
+        record: &InstanceRecord,
+    ) -> Result<(), ShardError> {
+        let key = keys::history(record.slot, record.history_first);
+        let Some(bytes) = self.store.get(&key)? else {
+            return Ok(());
+        };
+        let (oldest, _) = step(&key, &bytes)?;
+        if let TurnInput::Message { from: None, .. } = oldest.input {
+            self.store.delete(&keys::reply(oldest.stamp.id));
+        }
+        match oldest.outcome {
+            TurnOutcome::Trapped(_) => self.remove_dead_letters(&record.address, oldest.time_ms),
+            _ => Ok(()),
+        }
+    }
+
+    /// Removes the messages to an instance that became dead letters at a time.
+    pub(super) fn remove_dead_letters(
+        &mut self,
+        to: &Address,
+        time_ms: u64,
+    ) -> Result<(), ShardError> {
+        // Their numbers are in the order of their times, with gaps.
+        let (mut low, mut high) = (self.meta.dead_letters.first, self.meta.dead_letters.next);
+        while low < high {
+            let middle = low + (high - low) / 2;
+            match self.dead_letter_from(middle)? {
+                Some((number, letter)) if letter.time_ms < time_ms => low = number + 1,
+                _ => high = middle,
+            }
+        }
+        while let Some((number, letter)) = self.dead_letter_from(low)?
+            && letter.time_ms == time_ms
+        {
+            low = number + 1;
+            if letter.message.to != *to {
+                continue;
+            }
+            self.meta.link(keys::DEAD_LETTER, &number.to_be_bytes());
+            self.store.delete(&keys::dead_letter(number));
+            if self.observed {
+                let worker = to.without_key();
+                self.actions.push(Action::Expired { worker, number });
+            }
+        }
+        Ok(())
+    }
+
+    /// The first dead letter from a number on.
+    fn dead_letter_from(&self, number: u64) -> Result<Option<(u64, DeadLetter)>, ShardError> {
+        let until = keys::dead_letter(u64::MAX);
+        let Some((key, bytes)) = self
+            .store
+            .scan(&keys::dead_letter(number), Some(&until), 1)?
+            .pop()
+        else {
+            return Ok(None);
+        };
+        Ok(Some((number_of(&key)?, decode(&key, &bytes)?)))
+    }
+}
