@@ -15,6 +15,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use transport::{Address, MessageId};
+use vm::activity::Activity;
 use vm::reactive::Part;
 use vm::{CallId, Intent};
 
@@ -63,6 +64,11 @@ pub trait Program: Send + Sync {
 
     /// When runs of a worker are started by the clock.
     fn schedule(&self, worker: &str) -> Option<&vm::schedule::Schedule>;
+
+    /// Whether a worker has the option `limit`.
+    fn is_limited(&self, _worker: &str) -> bool {
+        false
+    }
 
     /// A run that was not started. None where the program has no such worker.
     fn start(&self, worker: &str, address: &Address, run: [u8; 16]) -> Option<Box<dyn Run>>;
@@ -154,6 +160,11 @@ pub trait Run: Send {
 
     /// Whether it waits for the reply to a call.
     fn awaits(&self, call: CallId) -> bool;
+
+    /// What it is in the middle of.
+    fn activity(&self) -> Activity {
+        Activity::default()
+    }
 
     /// Whether it has taken the question of a call and may still answer it.
     fn holds(&self, _call: CallId) -> bool {
@@ -402,7 +413,7 @@ impl Ran {
 pub struct Thrown {
     /// As it is kept.
     pub failure: Failure,
-    /// What `fail` was given, or what was thrown. It is told, and not kept.
+    /// What `fail` was given, or what was thrown, for other workers. Clients get the JSON in `failure`.
     pub value: Option<vm::Data>,
 }
 

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use transport::{Address, MessageId};
+use vm::commands::instruction::Operand;
 use vm::data::Address as ScriptAddress;
 use vm::limits::Limits;
 use vm::options::{RestartFrom, RestartPolicy, Reuse};
@@ -144,6 +145,11 @@ impl Program for Script {
         self.0.worker(worker)?.options.schedule.as_ref()
     }
 
+    fn is_limited(&self, worker: &str) -> bool {
+        let worker = self.0.worker(worker);
+        worker.is_some_and(|worker| worker.code.operands.contains(&Operand::Gate))
+    }
+
     fn start(&self, worker: &str, address: &Address, run: [u8; 16]) -> Option<Box<dyn Run>> {
         let identity = vm::Identity {
             address: script_address(address),
@@ -192,6 +198,11 @@ impl Run for ScriptRun {
                 needs_fourth: turn.needs_fourth,
             },
         };
+        if let End::Failed(thrown) | End::Trapped(thrown) = &mut ran.end
+            && context.semantics >= vm::semantics::FOURTH
+        {
+            super::exit::keep_value(thrown);
+        }
         for note in turn.notes {
             match note {
                 vm::Note::Dropped => ran.dropped = true,
@@ -210,6 +221,10 @@ impl Run for ScriptRun {
 
     fn awaits(&self, call: vm::CallId) -> bool {
         self.worker.calls().any(|known| known == call)
+    }
+
+    fn activity(&self) -> vm::activity::Activity {
+        self.worker.activity(&self.program)
     }
 
     fn holds(&self, call: vm::CallId) -> bool {
@@ -391,6 +406,7 @@ fn failure(error: &vm::ScriptError) -> Failure {
         code: error.code.clone(),
         message: error.message.clone(),
         stack: lines.collect(),
+        value: None,
     }
 }
 

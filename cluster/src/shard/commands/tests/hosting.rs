@@ -1,5 +1,9 @@
 //! What the clock does to instances: schedules start them, silence ends them, time forgets them.
 
+mod idle;
+mod missed;
+mod retention;
+
 use vm::schedule::{Missed, Overlap, Schedule};
 
 use super::calls::Pair;
