@@ -455,6 +455,16 @@ pub(crate) fn request_of_call(call: &vm::CallId) -> Vec<u8> {
     key.number(call.number).0
 }
 
+/// Marks a call whose withdrawal waits in the run queue.
+pub(crate) fn call_withdrawn(call: &vm::CallId) -> Vec<u8> {
+    Key(request_of_call(call)).bytes(&[1]).0
+}
+
+/// The error of the latest attempt of a call.
+pub(crate) fn call_error(call: &vm::CallId) -> Vec<u8> {
+    Key(request_of_call(call)).bytes(&[2]).0
+}
+
 /// A part of an instance that is read: 0 for what was told last, else a reader.
 pub(crate) fn watched(source: &Address, part: &Part, number: u64) -> Vec<u8> {
     let key = Key::new(WATCHED).address(source);

@@ -4,6 +4,7 @@
 //! After it: `StateRead`. Guarantees: each call sees whole committed units; pages are bounded.
 //! Leaves to others: linearisability (a read index before the call), JSON.
 
+pub mod calls;
 mod census;
 mod channels;
 mod dead_letters;

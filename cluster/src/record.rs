@@ -21,7 +21,8 @@ use crate::message::{Body, Message, ProgramId};
 pub use labels::LabelsRecord;
 pub(crate) use meta::Meta;
 pub use meta::ShardIdentity;
-pub(crate) use service::DispatcherRecord;
+pub use service::{AttemptError, RequestPlace};
+pub(crate) use service::{DispatcherRecord, RequestRecord};
 pub(crate) use standing::Counted;
 pub use standing::{Census, Standing};
 

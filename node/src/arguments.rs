@@ -2,6 +2,7 @@
 //! out in `commands`, one file for each.
 
 mod backup;
+mod calls;
 mod cancel;
 mod cluster;
 mod dead_letters;
@@ -21,6 +22,7 @@ use server::config::in_home;
 use server::telemetry::LogFormat;
 
 pub use backup::{BackupArguments, RestoreArguments};
+pub use calls::CallsCommand;
 pub use cancel::CancelArguments;
 pub use dead_letters::{
     DeadLetterArguments, DeadLettersArguments, DeadLettersCommand, WhichLetters,
@@ -111,6 +113,9 @@ pub enum Command {
     /// Start a new run of an instance in the deployed script, with its state
     #[command(after_help = RESTART_HELP)]
     Restart(InstanceArguments),
+    /// Retry, answer or fail an open call of a service; `get` shows the open calls
+    #[command(subcommand)]
+    Calls(CallsCommand),
     /// List instances, or with --deployed the workers that serve names
     List(ListArguments),
     /// Show one instance: status and state

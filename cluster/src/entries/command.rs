@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use transport::{Address, Incarnation, MessageId, Namespace, NodeId, ShardId, Stamp};
 
 use crate::entries::agreement::Verdict;
-use crate::entries::dispatch::Heard;
+use crate::entries::dispatch::{CallOrder, Heard};
 use crate::limits::ShardLimits;
 use crate::message::{Body, ProgramId};
 
@@ -82,6 +82,8 @@ pub enum Command {
     Cancel(KillRequest),
     /// An operator steers the schedule of a name, through a door.
     Schedule(ScheduleRequest),
+    /// An operator retries, answers or fails an open call of a service.
+    Call(CallRequest),
 }
 
 /// Where a request entered, counted by the node's door: what makes a retry inside the door known.
@@ -159,6 +161,19 @@ pub struct PauseRequest {
     pub target: Address,
     /// Whether it is to take nothing.
     pub paused: bool,
+}
+
+/// An operator's order for an open call. A retry goes to the shard of the request, other orders to the caller's.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CallRequest {
+    /// Where it came in.
+    pub door: DoorHeader,
+    /// The instance that made the call.
+    pub caller: Address,
+    /// The call.
+    pub call: vm::CallId,
+    /// What is to be done with it.
+    pub order: CallOrder,
 }
 
 /// An instance to begin anew with its state.

@@ -83,6 +83,7 @@ impl Shard {
             Command::Meet(meet) => commands::meet::meet(&mut self.workers, meet),
             Command::Met(met) => commands::meet::met(&mut self.workers, met),
             Command::Hear(request) => commands::send::hear(self, request),
+            Command::Call(request) => commands::call::apply(self, request),
             Command::Cut(number) => commands::cut::apply(self, *number),
             Command::Pause(request) => commands::pause::apply(self, request),
             Command::Follow(version) => commands::follow::apply(&mut self.workers, *version),

@@ -6,6 +6,7 @@
 pub(crate) mod activate;
 pub(crate) mod agreed;
 pub(crate) mod begin_life;
+pub(crate) mod call;
 pub(crate) mod channel;
 pub(crate) mod checkpoint;
 pub(crate) mod configure;

@@ -11,6 +11,7 @@ use crate::output;
 mod backup;
 mod bench;
 mod call;
+mod calls;
 mod cancel;
 mod check;
 mod cluster;
@@ -87,6 +88,7 @@ fn carry_out(command: &Command) -> anyhow::Result<ExitCode> {
         Command::Pause(arguments) => pause::run(arguments)?,
         Command::Resume(arguments) => pause::resume(arguments)?,
         Command::Restart(arguments) => restart::run(arguments)?,
+        Command::Calls(command) => calls::run(command)?,
         Command::Doctor(arguments) => return doctor::run(arguments),
         Command::List(arguments) => list::run(arguments)?,
         Command::Get(arguments) => get::run(arguments)?,

@@ -298,6 +298,7 @@ impl Protocol for ShardProtocol {
                     _ => 0,
                 },
                 Command::Heard(heard) => heard.word.bytes(),
+                Command::Call(call) => call.order.bytes(),
                 _ => 0,
             }
     }

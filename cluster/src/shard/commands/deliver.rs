@@ -82,6 +82,7 @@ fn take(outbox: &mut Outbox, deliver: &Deliver) -> Result<(), DecodeError> {
         let records = &mut outbox.records;
         let seen = parcel.stamp().time;
         records.meta.hybrid = records.meta.hybrid.merge(seen, records.now_ms);
+        records.mark_withdrawal(&parcel);
         outbox.push(Job::Parcel(parcel));
     }
     Ok(())

@@ -47,7 +47,7 @@ pub(super) async fn get(
     show(&context, &address, parameters.consistency.into()).await
 }
 
-async fn show(
+pub(super) async fn show(
     context: &Context,
     address: &Address,
     consistency: Consistency,

@@ -5,6 +5,7 @@
 mod answers;
 mod backup;
 mod browsers;
+mod calls;
 mod cluster;
 mod dead_letters;
 mod encryption;
@@ -120,7 +121,7 @@ impl Server {
 
 /// What is there in each namespace.
 fn in_namespace(has_rules: bool) -> Routes {
-    of_schedules(of_pasts(of_instances(Routes::new(has_rules))))
+    of_schedules(of_pasts(of_instances(calls::routes(Routes::new(has_rules)))))
         .get("/programs", Need::Read, programs::list)
         .post("/programs", Need::Deploy, programs::deploy)
         .get("/programs/{name}", Need::Read, programs::show)

@@ -2,6 +2,8 @@
 //! key, pages. Guarantees: what cannot be read is a `DoorError` with a code, never a panic, and no body
 //! is read beyond its limit.
 
+mod form;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,6 +15,7 @@ use axum::http::{HeaderMap, HeaderName};
 use bytes::{Bytes, BytesMut};
 use cluster::codes;
 use cluster::outcome::Refusal;
+use cluster_raft::http::charset;
 use futures::StreamExt;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -88,6 +91,8 @@ pub(super) struct Body {
     bytes: Bytes,
     /// Whether it is what a web form sends.
     is_form: bool,
+    /// The `charset` of its content type.
+    charset: Option<String>,
     /// Held until the handler is done with it.
     _turn: Option<Turn>,
 }
@@ -100,6 +105,9 @@ impl FromRequest<Context> for Body {
 
     async fn from_request(request: Request, context: &Context) -> Result<Body, DoorError> {
         let says_form = says_form(request.headers());
+        let content_type = request.headers().get("content-type");
+        let content_type = content_type.and_then(|value| value.to_str().ok());
+        let charset = content_type.and_then(charset::of).map(str::to_owned);
         let mut body = request.into_body().into_data_stream();
         let (mut kept, mut read, mut turn) = (BytesMut::new(), 0, None);
         while let Some(part) = next_part(&mut body).await? {
@@ -120,6 +128,7 @@ impl FromRequest<Context> for Body {
         }
         Ok(Body {
             is_form: says_form && is_form(&kept),
+            charset,
             bytes: kept.freeze(),
             _turn: turn,
         })
@@ -176,7 +185,7 @@ impl Body {
     pub(super) fn message(&self, context: &Context) -> Result<vm::Data, DoorError> {
         match self.is_form {
             true => self.form(),
-            false => context.door()?.read_message(&self.bytes),
+            false => context.door()?.read_message(self.text()?.as_bytes()),
         }
     }
 
@@ -187,23 +196,25 @@ impl Body {
             return self.form();
         }
         let limits = context.door()?.limits();
-        let Ok(text) = vm::data::decode_text(&self.bytes) else {
-            let latin: String = self.bytes.iter().map(|byte| char::from(*byte)).collect();
-            return Ok(vm::Data::text(latin));
+        let text = match self.text() {
+            Ok(text) => text,
+            // Latin-1 maps each byte to one character, so nothing is lost.
+            Err(_) => self.bytes.iter().map(|byte| char::from(*byte)).collect(),
         };
-        match vm::data::parse_json(&text, limits, false) {
+        match vm::data::parse_foreign_json(&text, limits, false) {
             Err(error) if error.too_large => Err(DoorError::of_json(&error, limits)),
             Err(_) => Ok(vm::Data::text(&*text)),
             Ok(said) => Ok(said),
         }
     }
 
-    /// The fields of a form, as texts; of those that came twice the last.
+    /// The body as text, in the charset that it declares.
+    fn text(&self) -> Result<std::borrow::Cow<'_, str>, DoorError> {
+        charset::decode(&self.bytes, self.charset.as_deref()).map_err(DoorError::BadBody)
+    }
+
     fn form(&self) -> Result<vm::Data, DoorError> {
-        let fields = url::form_urlencoded::parse(&self.bytes);
-        let fields = fields.map(|(name, value)| ((&*name).into(), vm::Data::text(&*value)));
-        let form = vm::Data::object(fields.collect());
-        form.map_err(|error| DoorError::BadBody(error.to_string()))
+        form::parse(&self.bytes, self.charset.as_deref()).map_err(DoorError::BadBody)
     }
 
     /// The body as a request of its own type.
