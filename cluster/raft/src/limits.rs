@@ -202,7 +202,7 @@ pub struct DriverLimits {
     pub service_silence_ms: u64,
     /// Milliseconds between two looks whether a service is there again, or the bus. Default 1,000.
     pub service_look_ms: u64,
-    /// Milliseconds that an HTTP request of a worker has where it says nothing else. Default 10,000.
+    /// Milliseconds that an HTTP request of a worker has at least if it names no `timeout`. Default 10,000.
     pub http_deadline_ms: u64,
     /// Milliseconds that it may ask for. Default 120,000: it holds one of the places of its shard.
     pub http_deadline_ms_max: u64,
@@ -213,6 +213,9 @@ pub struct DriverLimits {
     pub http_redirects_max: u32,
     /// Calls to external services under way at a time for one shard. Default 256.
     pub service_calls_max: usize,
+    /// A seeded bug for the simulation: the leader sends queued requests whose calls have ended.
+    #[cfg(feature = "mutants")]
+    pub sends_withdrawn: bool,
     /// Milliseconds between two hashes of a shard's state, where something was applied. Default
     /// 30,000.
     pub checkpoint_ms: u64,
@@ -251,6 +254,8 @@ impl Default for DriverLimits {
             http_response_bytes: 512 << 10,
             http_redirects_max: 5,
             service_calls_max: 256,
+            #[cfg(feature = "mutants")]
+            sends_withdrawn: false,
             checkpoint_ms: 30_000,
             agreement_ms: 60_000,
             agreement_look_ms: 250,

@@ -35,8 +35,33 @@ pub struct Dispatch {
     pub attempts: Option<u32>,
     /// When it is given up, in milliseconds of shard time.
     pub until_ms: u64,
+    /// When the call times out, if it has a `timeout`, in milliseconds of shard time. It is not sent after that.
+    pub deadline_ms: Option<u64>,
     /// With what the answer may be posted later.
     pub token: Option<[u8; 32]>,
+}
+
+/// What an operator does with an open call. Variants are only ever appended: they are logged.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CallOrder {
+    /// Send its request again now.
+    Retry,
+    /// End it with this reply.
+    Answer(Body),
+    /// End it with a final error that has this message.
+    Fail(String),
+}
+
+impl CallOrder {
+    /// About how many bytes it has.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        match self {
+            CallOrder::Retry => 0,
+            CallOrder::Answer(reply) => reply.bytes().len(),
+            CallOrder::Fail(message) => message.len(),
+        }
+    }
 }
 
 /// What became of a request to a service.
@@ -122,6 +147,22 @@ impl ServiceError {
             retry_after_ms: None,
             details: None,
             answer: None,
+        }
+    }
+
+    /// The message and the beginning of the body, in a few hundred characters.
+    #[must_use]
+    pub fn summary(&self) -> String {
+        const CHARACTERS_MAX: usize = 500;
+        let details = self.details.as_ref().and_then(|body| body.data().ok());
+        let body = details.as_ref().and_then(|data| data.property("body"));
+        let summary = match body.map(Data::to_json).filter(|json| json != "\"\"") {
+            Some(body) => format!("{}: {body}", self.message),
+            None => self.message.clone(),
+        };
+        match summary.char_indices().nth(CHARACTERS_MAX) {
+            Some((end, _)) => format!("{}…", &summary[..end]),
+            None => summary,
         }
     }
 

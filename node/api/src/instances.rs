@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{JsonText, ReactiveView};
+use super::{CallView, JsonText, ReactiveView};
 
 /// The body of `POST /v1/workers/{name}/instances`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -73,6 +73,9 @@ pub struct InstanceView {
     /// Whose answers it waits for: services, other workers, children. `limit` stands for its place among other runs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub waits_for: Vec<String>,
+    /// Its open calls of services.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub calls: Vec<CallView>,
     /// What a reactive function came to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub computed: Option<ReactiveView>,

@@ -6,6 +6,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod access;
+mod calls;
 mod cluster;
 mod dead_letters;
 mod instances;
@@ -19,6 +20,7 @@ mod schedules;
 mod services;
 
 pub use access::WhoView;
+pub use calls::{CallErrorView, CallView, FailCallRequest};
 pub use cluster::{
     BehindView, ClusterView, NodeView, PlaceView, RebalanceRequest, RebalanceView, RecoverRequest,
     RecoveryView, ReplicaView, SemanticsRequest, ShardView, TransferRequest,

@@ -1,5 +1,7 @@
 //! The built-in services against a real HTTP server, a real subscriber of the bus and the log of a real node.
 
+mod open_calls;
+
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};
 use tests::nats_client::NatsClient;

@@ -15,8 +15,8 @@ use crate::text::number::number_to_text;
 use crate::text::{Text, Units};
 
 pub(crate) use exact::first_exact_json;
-pub use read::parse_json;
 pub(crate) use read::{Make, read_json};
+pub use read::{parse_foreign_json, parse_json};
 
 /// Every whole number below it is a double.
 const EXACT_MAX: f64 = 9_007_199_254_740_992.0;
@@ -24,9 +24,12 @@ const EXACT_MAX: f64 = 9_007_199_254_740_992.0;
 /// Whether a whole number is what its nearest double is written as: by JavaScript, which writes the shortest digits
 /// that lead back to it, or by languages that write all of them.
 pub fn is_exact(number: &str, nearest: f64) -> bool {
-    nearest.abs() < EXACT_MAX
-        || number_to_text(nearest).as_ascii() == Some(number)
-        || format!("{nearest:.0}") == number
+    is_written_as(number, nearest) || format!("{nearest:.0}") == number
+}
+
+/// Whether JavaScript writes the nearest double of a whole number with the same digits.
+fn is_written_as(number: &str, nearest: f64) -> bool {
+    nearest.abs() < EXACT_MAX || number_to_text(nearest).as_ascii() == Some(number)
 }
 
 /// Why a text is no JSON, or none that is accepted.
@@ -54,12 +57,15 @@ impl Data {
         exact::parse_exact_json(text, limits)?.without_reserved_keys()
     }
 
-    /// Refuses keys of the top level that have a meaning of their own in JSON.
+    /// Refuses keys of the top level that have a meaning of their own in JSON. `$schema` is allowed, because
+    /// third parties put it into their events.
     pub(crate) fn without_reserved_keys(self) -> Result<Data, JsonError> {
         let reserved = match &self {
             Data::Object(object) => {
                 let mut keys = object.properties().keys();
-                keys.find(|key| key.unit_at(0) == Some(u16::from(b'$')))
+                keys.find(|key| {
+                    key.unit_at(0) == Some(u16::from(b'$')) && key.as_ascii() != Some("$schema")
+                })
             }
             _ => None,
         };

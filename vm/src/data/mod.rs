@@ -34,7 +34,7 @@ use value::Value;
 pub use codec::DecodeError;
 pub use describe::describe;
 pub use input::{NotText, decode_text};
-pub use json::{JsonError, is_exact, parse_json, quote_json};
+pub use json::{JsonError, is_exact, parse_foreign_json, parse_json, quote_json};
 pub(crate) use json::{Make, first_exact_json, read_json, write_quoted};
 pub(crate) use properties::Guess;
 pub use properties::PropertyTable;

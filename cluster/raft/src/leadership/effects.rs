@@ -76,6 +76,7 @@ fn dispatch_of(call: &ServiceCall) -> Dispatch {
         may_repeat: false,
         attempts: None,
         until_ms: call.expires_ms,
+        deadline_ms: None,
         token: None,
     }
 }

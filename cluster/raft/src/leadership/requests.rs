@@ -4,8 +4,11 @@
 //! answers by a request is told when that is on a quorum's disks, and whether anybody waited.
 //! Left to others: queues, order, backoff (the shard's state).
 
+mod admission;
 mod bus;
+mod http;
 mod listen;
+mod pace;
 mod reading;
 
 use std::collections::BTreeMap;
@@ -14,7 +17,7 @@ use std::time::Duration;
 
 use cluster::dispatch::{Dispatch, Heard, Word};
 use cluster::{BuiltIn, Command, Outcome};
-use tokio::sync::{Semaphore, mpsc, watch};
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use transport::MessageId;
 
@@ -27,8 +30,10 @@ pub(super) use reading::{from_json, to_json};
 pub(super) struct Requests {
     parts: Arc<DriverParts>,
     open: Arc<Open>,
-    places: Arc<Semaphore>,
-    ordered: mpsc::UnboundedSender<Dispatch>,
+    http: http::Attempts,
+    /// `Bus` and `Log` have a queue each, so that an outage of the bus does not delay the log.
+    bus: mpsc::UnboundedSender<Dispatch>,
+    log: mpsc::UnboundedSender<Dispatch>,
     tasks: JoinSet<()>,
 }
 
@@ -54,13 +59,17 @@ impl Requests {
             waiting: Mutex::default(),
         });
         tasks.spawn(listen::run(Arc::clone(parts), Arc::clone(&open)));
-        let (ordered, in_order) = mpsc::unbounded_channel();
-        tasks.spawn(run_ordered(Arc::clone(parts), in_order));
+        let mut ordered = |service| {
+            let (queue, queued) = mpsc::unbounded_channel();
+            tasks.spawn(run_ordered(Arc::clone(parts), service, queued));
+            queue
+        };
         Self {
             parts: Arc::clone(parts),
             open,
-            places: Arc::new(Semaphore::new(parts.limits.service_calls_max)),
-            ordered,
+            http: http::Attempts::new(parts.limits.service_calls_max),
+            bus: ordered(BuiltIn::Bus),
+            log: ordered(BuiltIn::Log),
             tasks,
         }
     }
@@ -70,17 +79,11 @@ impl Requests {
         while self.tasks.try_join_next().is_some() {}
         let parts = Arc::clone(&self.parts);
         match BuiltIn::of(request.service.name()) {
-            Some(service) if services::is_ordered(service) => {
-                // The task ends with this lead.
-                let _ = self.ordered.send(request);
-            }
-            Some(service) => {
-                let places = Arc::clone(&self.places);
-                self.tasks.spawn(async move {
-                    if let Ok(_place) = places.acquire().await {
-                        perform(&parts, service, request).await;
-                    }
-                });
+            // The tasks of the queues end only with this leadership.
+            Some(BuiltIn::Bus) => drop(self.bus.send(request)),
+            Some(BuiltIn::Log) => drop(self.log.send(request)),
+            Some(BuiltIn::Http) => {
+                self.tasks.spawn(self.http.start(parts, request));
             }
             None => {
                 let signs = self.open.expect(request.stamp.id);
@@ -91,7 +94,12 @@ impl Requests {
     }
 
     /// Nobody waits for a request any more.
-    pub(super) fn forget(&self, request: MessageId) {
+    pub(super) fn forget(&mut self, request: MessageId) {
+        #[cfg(feature = "mutants")]
+        if self.parts.limits.sends_withdrawn {
+            return;
+        }
+        self.http.abort(request);
         self.open.lock().remove(&request);
     }
 }
@@ -123,32 +131,33 @@ impl Open {
 
 /// Performs requests to built-in services that keep the order, one after the other. What came of one is recorded
 /// while the next is performed.
-async fn run_ordered(parts: Arc<DriverParts>, mut requests: mpsc::UnboundedReceiver<Dispatch>) {
+async fn run_ordered(
+    parts: Arc<DriverParts>,
+    service: BuiltIn,
+    mut requests: mpsc::UnboundedReceiver<Dispatch>,
+) {
     let mut records = JoinSet::new();
     while let Some(request) = requests.recv().await {
-        let Some(service) = BuiltIn::of(request.service.name()) else {
-            continue;
-        };
         let word = loop {
+            if let Err(rejection) = admission::admit(&parts, &request).await {
+                break rejection.word(&request);
+            }
             let word = perform_once(&parts, service, &request).await;
             let is_over = parts.time.now_ms() >= request.until_ms;
             if is_over || !matches!(word, Word::Silence { .. }) {
-                break word;
+                break Some(word);
             }
             // What comes behind it waits too, and so keeps its place.
             tokio::time::sleep(Duration::from_millis(parts.limits.service_look_ms)).await;
         };
-        let parts = Arc::clone(&parts);
-        records.spawn(async move {
-            record(&parts, request.stamp.id, word).await;
-        });
+        if let Some(word) = word {
+            let parts = Arc::clone(&parts);
+            records.spawn(async move {
+                record(&parts, request.stamp.id, word).await;
+            });
+        }
         while records.try_join_next().is_some() {}
     }
-}
-
-async fn perform(parts: &DriverParts, service: BuiltIn, request: Dispatch) {
-    let word = perform_once(parts, service, &request).await;
-    record(parts, request.stamp.id, word).await;
 }
 
 async fn perform_once(parts: &DriverParts, service: BuiltIn, request: &Dispatch) -> Word {

@@ -3,6 +3,8 @@
 //! may, and speaks only to hosts that this node allows, also when it is redirected. Left to others:
 //! what a worker's request looks like (`leadership::services`), trying again (workers).
 
+pub mod charset;
+
 use std::time::Duration;
 
 use bytes::Bytes;

@@ -8,11 +8,13 @@
 
 mod adopt;
 mod dispatchers;
+mod hosts;
+mod operator;
 mod order;
 mod places;
 mod posted;
-mod record;
 mod told;
+mod withdrawals;
 mod words;
 
 use transport::{Address, MessageId};
@@ -23,22 +25,19 @@ use crate::codes;
 use crate::entries::action::Action;
 use crate::entries::dispatch::{Dispatch, ServiceError};
 use crate::keys::{self, decode};
-use crate::message::{Body, Message, Parcel};
+use crate::message::Message;
 use crate::query;
-use crate::record::{Failure, MessageFate};
-use crate::shard::state::hot::Instance;
-use crate::shard::{Outbox, Records, ShardError, Workers};
+use crate::record::{Failure, MessageFate, RequestPlace, RequestRecord};
+use crate::shard::{Records, ShardError, Workers};
 use crate::store::StateRead;
 pub(crate) use dispatchers::Dispatchers;
-use dispatchers::read_request;
-use record::{Place, RequestRecord};
 
 impl Workers {
     /// Takes a message for a service.
     pub(crate) fn request_service(&mut self, message: Message) -> Result<(), ShardError> {
         if let Some(call) = message.intent.asks() {
-            if let Some(id) = self.outbox.records.request_of_call(&call)? {
-                return self.request_sooner(id);
+            if let Some(request) = self.outbox.records.request_of_call(&call)? {
+                return self.request_sooner(request);
             }
             // It was answered or given up while this question was on its way.
             if matches!(message.intent, Intent::Request(_, terms) if terms.attempt > 1) {
@@ -69,28 +68,13 @@ impl Workers {
             .note_message(&message, MessageFate::Service { attempts: 0 });
         let request = RequestRecord {
             message,
-            place: Place::Ready,
+            place: RequestPlace::Ready,
             number: 0,
             attempts: 0,
             expires_ms: until_ms.unwrap_or(given_up_ms),
         };
         self.outbox.records.note_posted(&request)?;
         self.enter_request(request)
-    }
-
-    /// A call has ended: its service is asked no more.
-    pub(crate) fn withdraw_request(&mut self, call: &vm::CallId) -> Result<(), ShardError> {
-        let Some(id) = self.outbox.records.request_of_call(call)? else {
-            return Ok(());
-        };
-        let Some(request) = self.outbox.records.open_request(id)? else {
-            return Ok(());
-        };
-        self.outbox.records.actions.push(Action::Forget(id));
-        self.outbox
-            .records
-            .note_message(&request.message, MessageFate::Late);
-        self.remove_request(&request)
     }
 
     /// Takes all messages for a name that a worker serves from now on.
@@ -140,41 +124,9 @@ impl Workers {
         };
         for id in dispatcher.fill(&*self.outbox.records.store)? {
             if let Some(request) = self.outbox.records.open_request(id)? {
-                let ask = dispatch(&*self.outbox.records.store, &request, false)?;
-                self.outbox.records.actions.push(Action::Ask(ask));
+                let ask = ask(&*self.outbox.records.store, &request, false)?;
+                self.outbox.records.actions.extend(ask);
             }
-        }
-        Ok(())
-    }
-}
-
-impl Outbox {
-    /// The run of an instance is over: the services that it asked need not answer, and the children whose ends it
-    /// waited for are to end.
-    pub(crate) fn withdraw_calls(&mut self, instance: &mut Instance) -> Result<(), ShardError> {
-        if instance.record.snapshot.is_some() {
-            self.load_run(instance)?;
-        }
-        let requests = instance.run.as_ref().map(|run| run.requests());
-        let record = &instance.record;
-        for (call, asked) in requests.unwrap_or_default() {
-            if asked.key.is_none() && !self.records.keeps_requests() {
-                continue;
-            }
-            let namespace = record.address.namespace().clone();
-            let Ok(to) = Address::new(namespace, asked.name, asked.key) else {
-                continue;
-            };
-            let stamp = self.records.own_stamp(Some(&record.cause));
-            self.send(Parcel::Message(Message {
-                stamp,
-                from: Some(record.address.clone()),
-                to,
-                program: None,
-                hops: 0,
-                body: Body::default(),
-                intent: Intent::Withdraw(call),
-            }))?;
         }
         Ok(())
     }
@@ -187,29 +139,32 @@ impl Records {
     }
 
     fn open_request(&self, id: MessageId) -> Result<Option<RequestRecord>, ShardError> {
-        read_request(&*self.store, id)
+        Ok(query::calls::request(&*self.store, id)?)
     }
 
-    fn request_of_call(&self, call: &vm::CallId) -> Result<Option<MessageId>, ShardError> {
-        let key = keys::request_of_call(call);
-        let bytes = self.store.get(&key)?;
-        Ok(bytes.map(|bytes| decode(&key, &bytes)).transpose()?)
+    fn request_of_call(&self, call: &vm::CallId) -> Result<Option<RequestRecord>, ShardError> {
+        Ok(query::calls::request_of_call(&*self.store, call)?)
     }
 }
 
-/// What the leader is to do for a request.
-fn dispatch(
+/// What the leader is to do for a request; nothing if its call has ended.
+fn ask(
     store: &dyn StateRead,
     request: &RequestRecord,
     may_repeat: bool,
-) -> Result<Dispatch, ShardError> {
+) -> Result<Option<Action>, ShardError> {
     let message = &request.message;
+    if let Some(call) = message.intent.asks()
+        && query::calls::is_withdrawn(store, &call)?
+    {
+        return Ok(None);
+    }
     let key = step_of(message);
     let token = match BuiltIn::of(message.to.name()) {
         Some(BuiltIn::Http) => query::answer_token(store, key)?,
         _ => None,
     };
-    Ok(Dispatch {
+    Ok(Some(Action::Ask(Dispatch {
         service: message.to.without_key(),
         stamp: message.stamp.clone(),
         from: message.from.clone(),
@@ -220,8 +175,19 @@ fn dispatch(
         may_repeat: may_repeat || is_repeat(request),
         attempts: attempts_of(message),
         until_ms: request.expires_ms,
+        deadline_ms: deadline_of(message),
         token,
-    })
+    })))
+}
+
+/// When a call times out. A call that was paused can outlive the time in its terms; a request that it makes after that
+/// time has no known deadline.
+fn deadline_of(message: &Message) -> Option<u64> {
+    let Intent::Request(_, terms) = message.intent else {
+        return None;
+    };
+    let sent_ms = message.stamp.time.millis();
+    terms.until_ms.filter(|until_ms| sent_ms < *until_ms)
 }
 
 /// The step that a message to a service is.

@@ -27,6 +27,11 @@ pub const MADE_KEY_PREFIX: char = '~';
 
 impl Workers {
     pub(crate) fn deliver(&mut self, message: Message) -> Result<(), ShardError> {
+        // A withdrawal causes no further messages, and must not be lost to the limit below.
+        if let Some(call) = self.outbox.records.withdrawn_by(&message) {
+            self.outbox.records.unmark_withdrawal(&call);
+            return self.withdraw(call, message);
+        }
         if message.hops > self.outbox.records.limits.chain_hops {
             let cause = Failure::new(
                 codes::CHAIN,
@@ -301,6 +306,7 @@ impl Outbox {
         let is_own =
             matches!(&parcel, Parcel::Message(message) if self.is_performed_here(&message.to));
         if target == self.records.identity.shard || is_own {
+            self.records.mark_withdrawal(&parcel);
             self.push(crate::shard::state::queue::Job::Parcel(parcel));
             return Ok(());
         }

@@ -128,14 +128,13 @@ impl Workers {
         instance.record.step += 1;
         let cause = std::mem::replace(&mut instance.record.cause, given.stamp.clone());
         let seed = self.outbox.records.seed(instance.record.step);
-        let restarts = program
-            .worker(&instance.record.worker)
-            .is_some_and(|facts| facts.restarts);
+        let facts = program.worker(&instance.record.worker).unwrap_or_default();
         let before = match &instance.run {
-            Some(run) if restarts => Some(run.copy()),
+            Some(run) if facts.restarts => Some(run.copy()),
             _ => None,
         };
         let questions = self.outbox.records.questions(&instance);
+        let calls = self.outbox.records.service_calls(instance.run.as_deref());
         let mut ran = self.outbox.records.execute(&mut instance, given, seed);
         self.outbox.records.spent = self.outbox.records.spent.saturating_add(ran.instructions);
         if matches!(ran.end, End::Kept) {
@@ -149,8 +148,12 @@ impl Workers {
         self.outbox.records.tell_notes(&instance, given, &ran);
         let records = &self.outbox.records;
         let open = records.left_open(&instance, questions, given, &ran);
+        let survivor = before.as_deref().or(instance.run.as_deref());
+        let survivor = survivor.filter(|_| !facts.restarts_from_start);
+        let abandoned = records.abandoned_calls(calls, &ran, survivor);
         let effects = std::mem::take(&mut ran.effects);
         let done = self.perform(&mut instance, given, effects)?;
+        self.outbox.send_withdrawals(&instance.record, abandoned)?;
         let outcome = outcome_of(&ran);
         self.outbox
             .records

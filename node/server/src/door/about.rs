@@ -31,6 +31,8 @@ pub struct About {
     pub waits_until_ms: Option<u64>,
     /// Whose answers it waits for: services, other workers, children. `limit` stands for its place among other runs.
     pub waits_for: Vec<String>,
+    /// Its open calls of services.
+    pub calls: Vec<api::CallView>,
 }
 
 impl Door {
@@ -72,6 +74,10 @@ impl Door {
             labels: match has_labels {
                 true => self.labels(view).await?,
                 false => LabelsRecord::default(),
+            },
+            calls: match begun {
+                Some(run) => self.open_calls(view, run).await,
+                None => Vec::new(),
             },
             waits_at,
             waits_until_ms: match view.rests_until_ms {

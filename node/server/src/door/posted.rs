@@ -47,6 +47,18 @@ impl Posted {
 }
 
 impl Door {
+    /// The reply to a call as it is logged.
+    ///
+    /// # Errors
+    /// It is too large to be delivered.
+    pub fn answer_body(&self, answer: vm::Data) -> Result<Body, DoorError> {
+        let (body, max) = (Body::from_data(answer), cluster::limits::BODY_BYTES_MAX);
+        match body.bytes().len() <= max {
+            true => Ok(body),
+            false => Err(DoorError::TooLarge { max }),
+        }
+    }
+
     /// Takes the answer to a request.
     ///
     /// # Errors
@@ -68,7 +80,7 @@ impl Door {
             return Err(unknown());
         }
         let request = request.ok_or(DoorError::Late)?;
-        let word = Word::Answer(Some(Body::from_data(answer)));
+        let word = Word::Answer(Some(self.answer_body(answer)?));
         let heard = Command::Heard(Heard { request, word });
         match self.propose(posted.shard, heard).await? {
             Outcome::Wanted(true) => Ok(()),

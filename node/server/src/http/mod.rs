@@ -121,53 +121,55 @@ impl Server {
 
 /// What is there in each namespace.
 fn in_namespace(has_rules: bool) -> Routes {
-    of_schedules(of_pasts(of_instances(calls::routes(Routes::new(has_rules)))))
-        .get("/programs", Need::Read, programs::list)
-        .post("/programs", Need::Deploy, programs::deploy)
-        .get("/programs/{name}", Need::Read, programs::show)
-        .delete("/programs/{name}", Need::Deploy, programs::undeploy)
-        .post(
-            "/programs/{name}/rollback",
-            Need::Deploy,
-            programs::rollback,
-        )
-        .get("/services", Need::Read, services::list)
-        .post(
-            "/workers/{name}/messages",
-            Need::Send,
-            messages::send_to_name,
-        )
-        .get("/workers/{name}/instances", Need::Read, lists::list_of_name)
-        .post("/workers/{name}/instances", Need::Send, instances::start)
-        .post("/workers/{name}/query", Need::Read, queries::find)
-        .get("/reactive/{name}", Need::Read, reactive::read)
-        .get("/instances", Need::Read, lists::list)
-        .get("/instances/counts", Need::Read, lists::count)
-        .get("/messages/{id}", Need::Outcome, stories::message)
-        .get("/messages/{id}/trace", Need::Read, stories::trace)
-        .post("/recordings", Need::Read, past::record)
-        .post("/moments", Need::Read, past::moment)
-        .get("/dead-letters", Need::Read, dead_letters::list)
-        .post(
-            "/dead-letters/retry",
-            Need::Operate,
-            dead_letters::retry_all,
-        )
-        .post(
-            "/dead-letters/discard",
-            Need::Operate,
-            dead_letters::discard_all,
-        )
-        .post(
-            "/dead-letters/{shard}/{number}/retry",
-            Need::Operate,
-            dead_letters::retry,
-        )
-        .delete(
-            "/dead-letters/{shard}/{number}",
-            Need::Operate,
-            dead_letters::discard,
-        )
+    of_schedules(of_pasts(of_instances(calls::routes(Routes::new(
+        has_rules,
+    )))))
+    .get("/programs", Need::Read, programs::list)
+    .post("/programs", Need::Deploy, programs::deploy)
+    .get("/programs/{name}", Need::Read, programs::show)
+    .delete("/programs/{name}", Need::Deploy, programs::undeploy)
+    .post(
+        "/programs/{name}/rollback",
+        Need::Deploy,
+        programs::rollback,
+    )
+    .get("/services", Need::Read, services::list)
+    .post(
+        "/workers/{name}/messages",
+        Need::Send,
+        messages::send_to_name,
+    )
+    .get("/workers/{name}/instances", Need::Read, lists::list_of_name)
+    .post("/workers/{name}/instances", Need::Send, instances::start)
+    .post("/workers/{name}/query", Need::Read, queries::find)
+    .get("/reactive/{name}", Need::Read, reactive::read)
+    .get("/instances", Need::Read, lists::list)
+    .get("/instances/counts", Need::Read, lists::count)
+    .get("/messages/{id}", Need::Outcome, stories::message)
+    .get("/messages/{id}/trace", Need::Read, stories::trace)
+    .post("/recordings", Need::Read, past::record)
+    .post("/moments", Need::Read, past::moment)
+    .get("/dead-letters", Need::Read, dead_letters::list)
+    .post(
+        "/dead-letters/retry",
+        Need::Operate,
+        dead_letters::retry_all,
+    )
+    .post(
+        "/dead-letters/discard",
+        Need::Operate,
+        dead_letters::discard_all,
+    )
+    .post(
+        "/dead-letters/{shard}/{number}/retry",
+        Need::Operate,
+        dead_letters::retry,
+    )
+    .delete(
+        "/dead-letters/{shard}/{number}",
+        Need::Operate,
+        dead_letters::discard,
+    )
 }
 
 /// What is there of each instance.

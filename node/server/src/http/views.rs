@@ -74,6 +74,7 @@ pub fn instance(
         waits_at: about.waits_at.as_ref().map(line),
         waits_until_ms: about.waits_until_ms,
         waits_for: about.waits_for,
+        calls: about.calls,
         computed,
         remarks: remarks(shown)?,
     })

@@ -73,19 +73,12 @@ pub(super) async fn deliver(
 }
 
 /// The value of a payload: JSON, or else the text. Whether it is too large is the door's to say. Who published it hears
-/// nothing, so a number that is not exact is rounded, and told here.
+/// nothing and cannot correct it, so long ids become strings, and keys may begin with `$`.
 fn body(door: &Door, payload: &[u8]) -> Result<vm::Data, DoorError> {
     let text = vm::data::decode_text(payload);
     let text = text.map_err(|error| DoorError::BadBody(error.to_string()))?;
-    let refused = match vm::Data::from_exact_json(&text, door.limits()) {
-        Ok(value) => return Ok(value),
-        Err(refused) => refused,
-    };
-    match vm::Data::from_json(&text, door.limits()) {
-        Ok(value) => {
-            tracing::warn!(%refused, "a message of the bus holds a number that was rounded");
-            Ok(value)
-        }
+    match vm::data::parse_foreign_json(&text, door.limits(), true) {
+        Ok(value) => Ok(value),
         Err(_) if serde_json::from_str::<serde::de::IgnoredAny>(&text).is_err() => {
             Ok(vm::Data::from(&*text))
         }

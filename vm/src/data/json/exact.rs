@@ -77,6 +77,18 @@ mod tests {
     }
 
     #[test]
+    fn foreign_json_keeps_the_digits_of_long_ids_and_its_dollar_keys() {
+        // The third is a double, but would be written as 4611686018427388000.
+        let text = r#"{"$type":[9007199254740993,-9007199254740993,4611686018427387904,9007199254740991,1e30]}"#;
+        let read = crate::data::parse_foreign_json(text, &Limits::default(), true).unwrap();
+        assert_eq!(
+            read.to_json(),
+            r#"{"$type":["9007199254740993","-9007199254740993","4611686018427387904",9007199254740991,1e+30]}"#
+        );
+        assert!(Data::from_exact_json(r#"{"$schema":"a"}"#, &Limits::default()).is_ok());
+    }
+
+    #[test]
     fn what_is_written_of_a_double_is_taken() {
         for number in [
             "9007199254740992",

@@ -5,7 +5,7 @@
 use std::ops::Range;
 
 use super::JsonError;
-use super::is_exact;
+use super::{is_exact, is_written_as};
 use crate::data::{Address, Data, PropertyTable};
 use crate::limits::Limits;
 use crate::text::Text;
@@ -76,6 +76,18 @@ pub fn parse_json(text: &str, limits: &Limits, addresses: bool) -> Result<Data, 
     read_json(text, limits, MakeData { addresses })
 }
 
+/// Reads JSON from a party that cannot be asked to change it: a service, a webhook, a publisher. A whole number that
+/// would be written back with other digits, such as a 64-bit id, becomes a string of its digits.
+///
+/// # Errors
+///
+/// As for [`parse_json`].
+pub fn parse_foreign_json(text: &str, limits: &Limits, addresses: bool) -> Result<Data, JsonError> {
+    let mut reader = Reader::new(text, limits, MakeData { addresses });
+    reader.keeps_digits = true;
+    reader.only_value()
+}
+
 /// Reads JSON, and makes something of it.
 pub(crate) fn read_json<M: Make>(
     text: &str,
@@ -94,6 +106,8 @@ pub(super) struct Reader<'a, M> {
     size: usize,
     /// The first whole number that was rounded.
     pub(super) rounded: Option<Range<usize>>,
+    /// Whether such numbers become strings.
+    keeps_digits: bool,
 }
 
 impl<'a, M: Make> Reader<'a, M> {
@@ -106,6 +120,7 @@ impl<'a, M: Make> Reader<'a, M> {
             make,
             size: 0,
             rounded: None,
+            keeps_digits: false,
         }
     }
 
@@ -268,6 +283,11 @@ impl<'a, M: Make> Reader<'a, M> {
             .parse::<f64>()
             .map_err(|_| self.error("malformed number"))?;
         let is_whole = self.at == whole_end;
+        let digits = &self.text[start..self.at];
+        if is_whole && self.keeps_digits && !is_written_as(digits, number) {
+            self.size += digits.len();
+            return Ok(self.make.scalar(Data::text(digits)));
+        }
         if is_whole && self.rounded.is_none() && !is_exact(&self.text[start..self.at], number) {
             self.rounded = Some(start..self.at);
         }

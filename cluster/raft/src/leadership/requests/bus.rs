@@ -10,7 +10,7 @@ use cluster::dispatch::{Dispatch, ServiceError, Word};
 use tokio::sync::mpsc;
 use transport::{BusError, HeaderError, Headers};
 
-use super::{DriverParts, Open, Sign, note_attempt, reading, record};
+use super::{DriverParts, Open, Sign, admission, note_attempt, reading, record};
 
 /// The step, as HTTP names it.
 const IDEMPOTENCY_KEY: &str = "Idempotency-Key";
@@ -49,6 +49,9 @@ async fn attempt(
 ) -> Option<(Option<Word>, Option<String>)> {
     let limits = &parts.limits;
     loop {
+        if let Err(rejection) = admission::admit(parts, request).await {
+            return rejection.word(request).map(|word| (Some(word), None));
+        }
         let unsent = match publish(parts, request).await {
             Ok(()) => None,
             Err(Unsent::Never(error)) => {

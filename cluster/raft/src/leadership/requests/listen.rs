@@ -2,16 +2,16 @@
 //! answers much later; the shard's log after it. Guarantees: this node listens as long as it leads; an answer that
 //! itself asks for an answer gets one once it is recorded. Left to others: what is said (`reading`).
 
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::dispatch::Word;
-use tokio::task::JoinSet;
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
 use transport::{BusError, BusMessage, Headers, MessageId, Route, SubscribeOptions};
 
+use super::pace::Pace;
 use super::{DriverParts, Open, Sign, reading, record};
 
 /// Listens until the bus is closed.
@@ -32,10 +32,24 @@ pub(super) async fn run(parts: Arc<DriverParts>, open: Arc<Open>) {
         }
     };
     open.listens.send_replace(true);
-    let mut records = JoinSet::new();
+    // Unlike spawned tasks, these are first polled in the order in which they were added, so the replies of a service
+    // are proposed in the order in which they arrived.
+    let mut records = FuturesUnordered::new();
     let mut pace = Pace::default();
-    while let Some(message) = subscription.receive().await {
-        while records.try_join_next().is_some() {}
+    loop {
+        let now_ms = parts.time.now_ms();
+        for (request, note) in pace.take_due(now_ms) {
+            records.push(take(&parts, request, note, None));
+        }
+        let due_ms = pace.next_due_ms();
+        let wait = Duration::from_millis(due_ms.unwrap_or(0).saturating_sub(now_ms));
+        let message = tokio::select! {
+            biased;
+            Some(()) = records.next() => continue,
+            message = subscription.receive() => message,
+            () = async { tokio::time::sleep(wait).await }, if due_ms.is_some() => continue,
+        };
+        let Some(message) = message else { return };
         let Some(request) = request_of(&parts, &message) else {
             continue;
         };
@@ -44,38 +58,14 @@ pub(super) async fn run(parts: Arc<DriverParts>, open: Arc<Open>) {
             continue;
         }
         let now_ms = parts.time.now_ms();
-        let word = pace.slow(request, reading::word(&message, now_ms), now_ms);
+        let (held, word) = pace.admit(request, reading::word(&message, now_ms), now_ms);
         let error = match &word {
             Word::Error(error) => Some(error.message.clone()),
             _ => None,
         };
         open.tell(request, Sign::Heard(error));
-        records.spawn(take(Arc::clone(&parts), request, word, message));
-    }
-}
-
-/// How often a call hears of progress at most.
-const PROGRESS_EVERY_MS: u64 = 100;
-
-/// When each request was last told to have come further.
-#[derive(Default)]
-struct Pace(BTreeMap<MessageId, u64>);
-
-impl Pace {
-    /// Leaves out progress that comes too soon after the last: the service still works, and its next word is heard.
-    fn slow(&mut self, request: MessageId, word: Word, now_ms: u64) -> Word {
-        let Word::Progress { for_ms, .. } = word else {
-            return word;
-        };
-        self.0
-            .retain(|_, told_ms| told_ms.saturating_add(PROGRESS_EVERY_MS) > now_ms);
-        match self.0.entry(request) {
-            Entry::Occupied(_) => Word::Working { for_ms },
-            Entry::Vacant(entry) => {
-                entry.insert(now_ms);
-                word
-            }
-        }
+        records.extend(held.map(|note| take(&parts, request, note, None)));
+        records.push(take(&parts, request, word, Some(message)));
     }
 }
 
@@ -92,9 +82,10 @@ fn request_of(parts: &DriverParts, message: &BusMessage) -> Option<MessageId> {
 }
 
 /// Records a word, and confirms it to who wants that.
-async fn take(parts: Arc<DriverParts>, request: MessageId, word: Word, message: BusMessage) {
-    let wanted = record(&parts, request, word).await;
-    if let (Some(wanted), Some(_)) = (wanted, &message.reply) {
+async fn take(parts: &DriverParts, request: MessageId, word: Word, message: Option<BusMessage>) {
+    let wanted = record(parts, request, word).await;
+    let message = message.filter(|message| message.reply.is_some());
+    if let (Some(wanted), Some(message)) = (wanted, message) {
         let payload = Bytes::from(format!("{{\"wanted\":{wanted}}}"));
         let bus = &parts.router.endpoint.buses.traffic;
         if let Err(error) = bus.respond(&message, Headers::new(), payload).await {

@@ -2,12 +2,15 @@
 //! NATS report them, in headers; headers of a request that come back with the reply mean nothing. Left to others:
 //! what follows from an error (the shard).
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
 use cluster::Body;
 use cluster::codes;
 use cluster::dispatch::{ServiceError, Word};
 use cluster::limits::BODY_BYTES_MAX;
 use transport::BusMessage;
+use vm::Data;
 
 use crate::ports::http::retry_after_ms;
 
@@ -22,30 +25,39 @@ const RETRY_AFTER: &str = "Retry-After";
 
 /// What a reply says.
 pub(super) fn word(message: &BusMessage, now_ms: u64) -> Word {
-    let body = match message.payload.is_empty() {
-        true => None,
-        false => match from_json(&message.payload) {
-            Ok(body) => Some(body),
-            Err(what) => return Word::Error(ServiceError::new(codes::SERVICE_ANSWER, what, false)),
-        },
-    };
-    if let Some(error) = error(message, body.clone(), now_ms) {
+    if let Some(error) = error(message, now_ms) {
         return Word::Error(error);
     }
-    match message.headers.get(WORKING) {
-        None => Word::Answer(body),
-        Some(text) => match (vm::duration_ms(text), body) {
-            (Some(for_ms), Some(body)) => Word::Progress { for_ms, body },
-            (Some(for_ms), None) => Word::Working { for_ms },
-            (None, _) => {
-                let what = format!("`{WORKING}: {text}` is no time such as `30s`");
-                Word::Error(ServiceError::new(codes::SERVICE_ANSWER, what, false))
-            }
-        },
+    let unreadable = |what| Word::Error(ServiceError::new(codes::SERVICE_ANSWER, what, false));
+    let payload = Some(&*message.payload).filter(|payload| !payload.is_empty());
+    let Some(working) = message.headers.get(WORKING) else {
+        let body = payload.map(from_json).transpose();
+        return body.map_or_else(unreadable, Word::Answer);
+    };
+    let Some(for_ms) = vm::duration_ms(working) else {
+        return unreadable(format!("`{WORKING}: {working}` is no time such as `30s`"));
+    };
+    let note = payload.map(|payload| fitting(any_payload(payload).1));
+    match note {
+        None => Word::Working { for_ms },
+        Some(Ok(body)) => Word::Progress { for_ms, body },
+        Some(Err(what)) => unreadable(what),
     }
 }
 
-fn error(message: &BusMessage, body: Option<Body>, now_ms: u64) -> Option<ServiceError> {
+/// A payload that need not be JSON, under the name that an `Http` response would give it: a value, a text, or Base64.
+fn any_payload(payload: &[u8]) -> (&'static str, Data) {
+    match vm::data::decode_text(payload) {
+        Ok(text) => {
+            let value = vm::data::parse_foreign_json(&text, &vm::Limits::default(), true);
+            ("body", value.unwrap_or_else(|_| Data::text(&*text)))
+        }
+        Err(_) => ("base64", Data::text(BASE64.encode(payload))),
+    }
+}
+
+/// The headers decide whether a reply is an error; its payload may be anything.
+fn error(message: &BusMessage, now_ms: u64) -> Option<ServiceError> {
     let code = message.headers.get(ERROR_CODE);
     let text = message.headers.get(ERROR);
     code.or(text)?;
@@ -56,13 +68,12 @@ fn error(message: &BusMessage, body: Option<Body>, now_ms: u64) -> Option<Servic
     }
     let what = text.map_or_else(|| format!("the service said {status}"), str::to_owned);
     let retry_after = message.headers.get(RETRY_AFTER);
+    let details =
+        (!message.payload.is_empty()).then(|| Data::object_from([any_payload(&message.payload)]));
     Some(ServiceError {
         status: Some(status),
         retry_after_ms: retry_after.and_then(|text| retry_after_ms(text, now_ms)),
-        details: body.and_then(|body| {
-            let details = vm::Data::object_from([("body", body.data().ok()?)]);
-            details.ok().map(Body::from_data)
-        }),
+        details: details.and_then(|details| fitting(details.ok()?).ok()),
         ..ServiceError::new(codes::SERVICE_ERROR, what, false)
     })
 }
@@ -79,8 +90,12 @@ pub(crate) fn to_json(body: &Body) -> Result<Bytes, String> {
 pub(crate) fn from_json(payload: &[u8]) -> Result<Body, String> {
     let text = vm::data::decode_text(payload)
         .map_err(|error| format!("the service answered what is no text: {error}"))?;
-    let data = vm::data::parse_json(&text, &vm::Limits::default(), true)
+    let data = vm::data::parse_foreign_json(&text, &vm::Limits::default(), true)
         .map_err(|error| format!("the service answered what is no JSON: {error}"))?;
+    fitting(data)
+}
+
+fn fitting(data: Data) -> Result<Body, String> {
     let body = Body::from_data(data);
     let bytes = body.bytes().len();
     match bytes > BODY_BYTES_MAX {
@@ -138,6 +153,24 @@ mod tests {
             heard(&[("Troupe-Working", "soon")], ""),
             Word::Error(_)
         ));
+    }
+
+    #[test]
+    fn an_error_or_a_note_may_be_plain_text() {
+        let Word::Error(error) = heard(&[("Nats-Service-Error-Code", "503")], "starting up") else {
+            panic!("no error");
+        };
+        assert_eq!(error.status, Some(503));
+        assert_eq!(error.summary(), "the service said 503: \"starting up\"");
+        let body = Body::from_data(Data::text("half done"));
+        let note = heard(&[("Troupe-Working", "1s")], "half done");
+        assert_eq!(note, Word::Progress { for_ms: 1000, body });
+    }
+
+    #[test]
+    fn a_long_id_keeps_its_digits() {
+        let body = Body::from_data(Data::text("9007199254740993"));
+        assert_eq!(heard(&[], "9007199254740993"), Word::Answer(Some(body)));
     }
 
     #[test]

@@ -21,7 +21,7 @@ use super::request::Fields;
 use super::{Fault, Performed};
 use crate::leadership::DriverParts;
 use crate::limits::DriverLimits;
-use crate::ports::http::{HttpError, HttpRequest, HttpResponse};
+use crate::ports::http::{HttpError, HttpRequest, HttpResponse, charset};
 use outcome::Wanted;
 
 const FIELDS: [&str; 8] = [
@@ -65,10 +65,16 @@ pub(super) async fn perform(
 async fn ask(parts: &DriverParts, call: &Dispatch, body: &Data) -> Result<Performed, Fault> {
     let hooked = webhook::placed((parts.http.public_url(), parts.shard), call, body)?;
     let body = hooked.as_ref().unwrap_or(body);
-    let request = HttpRequest {
-        namespace: call.service.namespace().clone(),
-        ..request((&call.stamp, call.key), body, &parts.limits)?
-    };
+    let mut request = request((&call.stamp, call.key), body, &parts.limits)?;
+    request.namespace = call.service.namespace().clone();
+    if body.property("timeout").is_none_or(Data::is_nullish) {
+        let mut time_ms = time_of_attempt_ms(call, parts.time.now_ms());
+        if hooked.is_some() {
+            // The call's time is for the posted answer, not for this response.
+            time_ms = time_ms.min(parts.limits.http_deadline_ms_max);
+        }
+        request.deadline = request.deadline.max(Duration::from_millis(time_ms));
+    }
     // Where nothing can be made of an error but a message, every response is an answer.
     let wanted = match call.attempts {
         Some(_) => Wanted::read(&Fields::read("Http", body, &FIELDS)?)?,
@@ -108,6 +114,26 @@ async fn ask(parts: &DriverParts, call: &Dispatch, body: &Data) -> Result<Perfor
             Ok(Performed::Refused(Box::new(error), None))
         }
     }
+}
+
+/// This attempt's share of the time that its call has left; zero if the call has no `timeout`.
+fn time_of_attempt_ms(call: &Dispatch, now_ms: u64) -> u64 {
+    /// Lets the call's own timer fire first, so that a timeout is reported in one way.
+    const MARGIN_MS: u64 = 1_000;
+    const HOUR_MS: u64 = 60 * 60 * 1000;
+    let Some(deadline_ms) = call.deadline_ms else {
+        return 0;
+    };
+    // With `retry` or `otherwise` and no `timeout`, an attempt has a day. The terms of a call do not say whether that
+    // time was chosen, and include the backoff, so a time of about a day counts as none.
+    let attempts = u64::from(call.attempts.unwrap_or(1).max(1));
+    let each_ms = deadline_ms.saturating_sub(call.stamp.time.millis()) / attempts;
+    if (23 * HOUR_MS..26 * HOUR_MS).contains(&each_ms) {
+        return 0;
+    }
+    let later = call.attempts.unwrap_or(1).saturating_sub(call.attempt);
+    let share_ms = deadline_ms.saturating_sub(now_ms) / (u64::from(later) + 1);
+    share_ms.saturating_add(MARGIN_MS)
 }
 
 /// Whether a server may do again what it has done, because it keeps the keys of requests for a day.
@@ -214,36 +240,39 @@ fn said(response: &HttpResponse) -> Vec<(&'static str, Data)> {
     let headers = response.headers.iter();
     let headers = headers.map(|(name, value)| (name.as_str().into(), Data::text(value.as_str())));
     let headers = Data::object(headers.collect()).unwrap_or_default();
-    vec![
+    let mut fields = vec![
         ("type", Data::text("response")),
         ("status", Data::Number(f64::from(response.status))),
         ("url", Data::text(response.url.as_str())),
         ("headers", headers),
-        body_of(response),
-    ]
+    ];
+    fields.extend(body_of(response));
+    fields
 }
 
-/// JSON as its value, text as text, anything else in base64.
-fn body_of(response: &HttpResponse) -> (&'static str, Data) {
-    let mut types = response
-        .headers
-        .iter()
-        .filter(|(name, _)| name == "content-type");
-    let media_type = types.next().map_or("", |(_, value)| value.as_str());
-    let media_type = media_type.split(';').next().unwrap_or("").trim();
+/// JSON as its value, text as text, anything else in Base64. Text in another charset than UTF-8 has both forms.
+fn body_of(response: &HttpResponse) -> Vec<(&'static str, Data)> {
+    let mut headers = response.headers.iter();
+    let content_type = headers.find(|(name, _)| name == "content-type");
+    let content_type = content_type.map_or("", |(_, value)| value.as_str());
+    let media_type = content_type.split(';').next().unwrap_or("").trim();
     // The names of media types have no case.
     let media_type = media_type.to_ascii_lowercase();
     let is_json = media_type == "application/json" || media_type.ends_with("+json");
-    let limits = vm::Limits::default();
-    if is_json
-        && let Ok(text) = vm::data::decode_text(&response.body)
-        && let Ok(value) = vm::data::parse_json(&text, &limits, false)
-    {
-        return ("body", value);
-    }
-    match std::str::from_utf8(&response.body) {
-        Ok(text) => ("body", Data::text(text)),
-        Err(_) => ("base64", Data::text(BASE64.encode(&response.body))),
+    let declared = charset::of(content_type);
+    let text = charset::decode(&response.body, declared).ok();
+    let parse = |text: &str| vm::data::parse_foreign_json(text, &vm::Limits::default(), false).ok();
+    let value = text.as_deref().filter(|_| is_json).and_then(parse);
+    let base64 = || ("base64", Data::text(BASE64.encode(&response.body)));
+    match (value, std::str::from_utf8(&response.body)) {
+        (Some(value), _) if vm::data::decode_text(&response.body).is_ok() => vec![("body", value)],
+        (Some(value), _) => vec![("body", value), base64()],
+        (None, Ok(text)) => vec![("body", Data::text(text))],
+        (None, Err(_)) => {
+            let text = text.filter(|_| declared.is_some());
+            let body = text.map(|text| ("body", Data::text(&*text)));
+            body.into_iter().chain([base64()]).collect()
+        }
     }
 }
 

@@ -1,5 +1,8 @@
 //! Requests to services: one key for a step, order, attempts, work in progress, errors, load.
 
+mod operator;
+mod withdrawals;
+
 use super::scripts::{bench, body, deploy, say};
 use super::waits::output;
 use super::*;

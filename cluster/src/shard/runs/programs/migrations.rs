@@ -130,6 +130,10 @@ impl Workers {
         }
         let facts = self.outbox.held(program)?.ok();
         let facts = facts.and_then(|program| program.worker(&instance.record.worker));
+        let records = &self.outbox.records;
+        let calls = records.service_calls(instance.run.as_deref());
+        let dropped = records.dropped_calls(calls, Some(&*moved.run));
+        self.outbox.send_withdrawals(&instance.record, dropped)?;
         let record = &mut instance.record;
         record.step += 1;
         record.program = program;

@@ -5,7 +5,7 @@
 //! queues of shards that go on as before.
 
 use super::ShardError;
-use super::record::{Place, RequestRecord};
+use crate::record::{RequestPlace, RequestRecord};
 use crate::shard::Workers;
 
 impl Workers {
@@ -15,7 +15,7 @@ impl Workers {
             for item in self.service_items(&service)? {
                 self.enter_request(RequestRecord {
                     message: item.message,
-                    place: Place::Ready,
+                    place: RequestPlace::Ready,
                     number: 0,
                     attempts: item.attempts,
                     expires_ms: item.expires_ms,

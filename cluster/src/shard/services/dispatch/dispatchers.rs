@@ -8,10 +8,12 @@ use std::collections::BTreeMap;
 
 use transport::{Address, MessageId};
 
-use super::record::RequestRecord;
-use super::{ShardError, dispatch};
+use super::hosts::HostQueues;
+use super::{ShardError, ask};
+use crate::builtin::BuiltIn;
 use crate::entries::action::Action;
 use crate::keys::{self, decode, number_of};
+use crate::query;
 use crate::record::DispatcherRecord;
 use crate::store::{StateRead, StateStore};
 
@@ -20,6 +22,8 @@ pub(super) struct Dispatcher {
     pub(super) record: DispatcherRecord,
     /// The requests that the leader makes now, by their numbers. Nothing that is stored depends on it.
     pub(super) window: BTreeMap<u64, MessageId>,
+    /// The queues of `Http`, whose limit applies to each host.
+    hosts: Option<HostQueues>,
     pub(super) changed: bool,
 }
 
@@ -33,11 +37,7 @@ impl Dispatchers {
     pub(crate) fn load(store: &dyn StateRead) -> Result<Dispatchers, ShardError> {
         let mut dispatchers = Dispatchers::default();
         for (key, bytes) in crate::shard::scan_all(store, keys::DISPATCHER)? {
-            let mut dispatcher = Dispatcher {
-                record: decode(&key, &bytes)?,
-                window: BTreeMap::new(),
-                changed: false,
-            };
+            let mut dispatcher = Dispatcher::new(decode(&key, &bytes)?, false);
             dispatcher.fill(store)?;
             let service = dispatcher.record.service.clone();
             dispatchers.all.insert(service, dispatcher);
@@ -59,9 +59,8 @@ impl Dispatchers {
         let mut owed = Vec::new();
         let windows = self.all.values().map(|dispatcher| &dispatcher.window);
         for id in windows.flat_map(BTreeMap::values) {
-            let request = read_request(store, *id)?;
-            if let Some(request) = request {
-                owed.push(Action::Ask(dispatch(store, &request, true)?));
+            if let Some(request) = query::calls::request(store, *id)? {
+                owed.extend(ask(store, &request, true)?);
             }
         }
         Ok(owed)
@@ -80,8 +79,53 @@ impl Dispatchers {
 }
 
 impl Dispatcher {
+    fn new(record: DispatcherRecord, changed: bool) -> Dispatcher {
+        let is_http = BuiltIn::of(record.service.name()) == Some(BuiltIn::Http);
+        Dispatcher {
+            record,
+            window: BTreeMap::new(),
+            hosts: is_http.then(HostQueues::default),
+            changed,
+        }
+    }
+
+    /// Removes a request that is no longer ready.
+    pub(super) fn remove(&mut self, number: u64) {
+        self.window.remove(&number);
+        if let Some(hosts) = &mut self.hosts {
+            hosts.remove(number);
+        }
+    }
+
     /// Fills the window with requests that may be made. Returns those that came into it.
     pub(super) fn fill(&mut self, store: &dyn StateRead) -> Result<Vec<MessageId>, ShardError> {
+        match self.hosts {
+            Some(_) => self.fill_by_host(store),
+            None => self.fill_in_order(store),
+        }
+    }
+
+    fn fill_by_host(&mut self, store: &dyn StateRead) -> Result<Vec<MessageId>, ShardError> {
+        let mut fresh = Vec::new();
+        let Some(hosts) = &mut self.hosts else {
+            return Ok(fresh);
+        };
+        let from = keys::request_ready(self.record.slot, hosts.next_number());
+        let until = keys::request_ready(self.record.slot, u64::MAX);
+        for (key, bytes) in crate::shard::scan_range(store, from, &until)? {
+            let id: MessageId = decode(&key, &bytes)?;
+            if let Some(request) = query::calls::request(store, id)? {
+                hosts.add(number_of(&key)?, id, &request.message.body);
+            }
+        }
+        while let Some((number, id)) = hosts.open_next(self.window.len() as u64, self.record.room) {
+            self.window.insert(number, id);
+            fresh.push(id);
+        }
+        Ok(fresh)
+    }
+
+    fn fill_in_order(&mut self, store: &dyn StateRead) -> Result<Vec<MessageId>, ShardError> {
         let room = self.record.room.saturating_sub(self.window.len() as u64);
         let after = self.window.last_key_value().map_or(0, |(last, _)| *last);
         let mut fresh = Vec::new();
@@ -109,27 +153,17 @@ impl Workers {
             self.outbox.records.meta.slots,
             self.outbox.records.limits.service_window,
         );
-        let made = || Dispatcher {
-            record: DispatcherRecord {
+        let made = || {
+            let record = DispatcherRecord {
                 service: service.clone(),
                 slot,
                 next: 1,
                 waiting: 0,
                 room,
-            },
-            window: BTreeMap::new(),
-            changed: true,
+            };
+            Dispatcher::new(record, true)
         };
         let entry = self.dispatchers.all.entry(service.clone());
         entry.or_insert_with(made)
     }
-}
-
-pub(super) fn read_request(
-    store: &dyn StateRead,
-    id: MessageId,
-) -> Result<Option<RequestRecord>, ShardError> {
-    let key = keys::request(id);
-    let bytes = store.get(&key)?;
-    Ok(bytes.map(|bytes| decode(&key, &bytes)).transpose()?)
 }

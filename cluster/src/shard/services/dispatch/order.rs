@@ -9,11 +9,11 @@ use crate::shard::Workers;
 use transport::Address;
 
 use super::ShardError;
-use super::record::{Place, RequestRecord};
 use crate::builtin::BuiltIn;
 use crate::keys::{self, decode};
 use crate::limits::SERVICE_ROOM_MAX;
 use crate::message::Message;
+use crate::record::{RequestPlace, RequestRecord};
 
 impl Workers {
     /// Puts a new request behind what its sender has sent before.
@@ -60,7 +60,7 @@ impl Workers {
             .store
             .put(&keys::request_held(slot, sender, number), id);
         self.outbox.records.keep_request(&RequestRecord {
-            place: Place::Held,
+            place: RequestPlace::Held,
             number,
             ..request
         });

@@ -8,9 +8,9 @@ use transport::{Address, MessageId};
 
 use super::ShardError;
 use super::order::ordered_sender;
-use super::record::{Place, RequestRecord};
 use crate::keys::{self, decode};
 use crate::message::Message;
+use crate::record::{RequestPlace, RequestRecord};
 use crate::shard::state::timers::TimerKind;
 
 impl Workers {
@@ -24,7 +24,7 @@ impl Workers {
             .store
             .put(&keys::request_ready(slot, number), id);
         self.outbox.records.keep_request(&RequestRecord {
-            place: Place::Ready,
+            place: RequestPlace::Ready,
             number,
             ..request
         });
@@ -35,7 +35,7 @@ impl Workers {
     pub(super) fn time_request(
         &mut self,
         request: RequestRecord,
-        place: Place,
+        place: RequestPlace,
         due_ms: u64,
     ) -> Result<(), ShardError> {
         let service = request.message.to.without_key();
@@ -81,8 +81,11 @@ impl Workers {
                 continue;
             }
             self.leave_place(&request);
-            if matches!(request.place, Place::Taken(_)) {
+            if matches!(request.place, RequestPlace::Taken(_)) {
                 request.attempts += 1;
+                let reason =
+                    "the service reported work in progress, and did not answer in that time";
+                self.outbox.records.note_silence(&request, reason);
             }
             self.ready_request(request)?;
         }
@@ -95,14 +98,14 @@ impl Workers {
         let slot = self.dispatchers.slot(&service);
         let number = request.number;
         match request.place {
-            Place::Ready => {
+            RequestPlace::Ready => {
                 self.outbox
                     .records
                     .store
                     .delete(&keys::request_ready(slot, number));
-                self.dispatcher(&service).window.remove(&number);
+                self.dispatcher(&service).remove(number);
             }
-            Place::Resting(due_ms) | Place::Taken(due_ms) => {
+            RequestPlace::Resting(due_ms) | RequestPlace::Taken(due_ms) => {
                 self.outbox
                     .records
                     .store
@@ -111,7 +114,7 @@ impl Workers {
                 self.timers
                     .cancel(store, TimerKind::Service, slot, number, due_ms);
             }
-            Place::Held => {
+            RequestPlace::Held => {
                 if let Some(sender) = ordered_sender(&request.message) {
                     self.outbox
                         .records
@@ -151,6 +154,9 @@ impl Records {
         self.store.delete(&keys::request(id));
         if let Some(call) = request.message.intent.asks() {
             self.store.delete(&keys::request_of_call(&call));
+            if self.tracks_calls() {
+                self.store.delete(&keys::call_error(&call));
+            }
         }
     }
 

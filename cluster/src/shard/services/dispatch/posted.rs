@@ -7,7 +7,6 @@
 
 use transport::MessageId;
 
-use super::record::{Place, RequestRecord};
 use super::step_of;
 use crate::builtin::BuiltIn;
 use crate::entries::dispatch::{Heard, Word};
@@ -15,6 +14,7 @@ use crate::entries::outcome::{Progress, Receipt};
 use crate::keys::{self, QueryError};
 use crate::message::{Body, Message};
 use crate::query::receipts;
+use crate::record::{RequestPlace, RequestRecord};
 use crate::shard::{Records, ShardError};
 
 /// Its use, so that the secret is that of nothing else.
@@ -70,7 +70,8 @@ impl Records {
         request: &RequestRecord,
         answer: Option<&Body>,
     ) -> Result<(), ShardError> {
-        let is_late = matches!(request.place, Place::Taken(_)) || is_posted(&request.message);
+        let is_late =
+            matches!(request.place, RequestPlace::Taken(_)) || is_posted(&request.message);
         if self.semantics < vm::semantics::THIRD || !is_late {
             return Ok(());
         }

@@ -4,17 +4,45 @@
 //! Guarantees: the first attempts are all told, later ones ever more rarely, so that a service that is gone for a day
 //! does not fill a history. Leaves to others: answers and final errors, which are replies.
 
-use crate::shard::{Outbox, Workers};
+use crate::shard::{Outbox, Records, Workers};
 use vm::{Data, Intent};
 
 use super::ShardError;
-use super::record::RequestRecord;
+use crate::codes;
+use crate::entries::dispatch::ServiceError;
+use crate::keys;
 use crate::message::{Body, Message, Parcel};
-use crate::record::{InstanceStatus, MessageFate, TurnInput, TurnOutcome};
+use crate::record::{
+    AttemptError, InstanceStatus, MessageFate, RequestRecord, TurnInput, TurnOutcome,
+};
 use crate::shard::turns::turn::Given;
 
 /// Attempts that are all told; after them one is told each time that their number has doubled.
 const ATTEMPTS_TOLD: u32 = 4;
+
+impl Records {
+    /// Stores the error of a call's latest attempt, for operators.
+    pub(super) fn note_error(&mut self, request: &RequestRecord, error: &ServiceError) {
+        let call = request.message.intent.asks();
+        let Some(call) = call.filter(|_| self.tracks_calls()) else {
+            return;
+        };
+        let record = AttemptError {
+            at_ms: self.now_ms,
+            code: error.code.clone(),
+            status: error.status,
+            message: error.summary(),
+        };
+        self.store
+            .put(&keys::call_error(&call), keys::encode_record(&record));
+    }
+
+    /// As [`Records::note_error`], for an attempt that got no reply.
+    pub(super) fn note_silence(&mut self, request: &RequestRecord, reason: &str) {
+        let error = ServiceError::new(codes::SERVICE_SILENT, reason, true);
+        self.note_error(request, &error);
+    }
+}
 
 impl Outbox {
     /// Tells the call of a request how far its service has come.
@@ -45,7 +73,7 @@ impl Outbox {
         self.tell_sender(&request.message, told, Intent::Report)
     }
 
-    fn tell_sender(
+    pub(super) fn tell_sender(
         &mut self,
         asked: &Message,
         body: Body,
@@ -77,10 +105,25 @@ impl Workers {
             return Ok(());
         };
         let runs = instance.record.status == InstanceStatus::Running;
-        if runs && !instance.record.holds_still() {
+        let holds_still = instance.record.holds_still();
+        if runs && (!holds_still || self.outbox.records.tracks_calls()) {
             self.outbox.load_run(&mut instance)?;
-            if instance.run.as_ref().is_some_and(|run| run.awaits(call)) {
+            let awaits = instance.run.as_ref().is_some_and(|run| run.awaits(call));
+            if awaits && !holds_still {
                 return self.turn(place, instance, &Given::message(message));
+            }
+            if awaits {
+                // Only the newest note is kept until the instance continues.
+                let kept = &mut instance.record.retry_replies;
+                let older = kept.iter().position(|kept| kept.intent == message.intent);
+                let records = &mut self.outbox.records;
+                if let Some(older) = older {
+                    records.note_message(&kept.remove(older), MessageFate::Late);
+                }
+                records.note_message(&message, MessageFate::Waiting);
+                kept.push(message);
+                self.hot.put(place, instance, true);
+                return Ok(());
             }
         }
         self.hot.put(place, instance, false);

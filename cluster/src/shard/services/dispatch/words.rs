@@ -5,16 +5,16 @@
 //! Leaves to others: which errors pass (`crate::dispatch`).
 
 use crate::shard::{Outbox, Records, Workers};
-use transport::{Address, MessageId};
+use transport::Address;
 use vm::{Data, Intent};
 
-use super::record::{Place, RequestRecord};
-use super::{ShardError, attempts_of, dispatch, failure, is_repeat};
+use super::{ShardError, ask, attempts_of, failure, is_repeat};
 use crate::codes;
 use crate::entries::action::Action;
 use crate::entries::dispatch::{Heard, ServiceError, Word, may_pass};
 use crate::message::{Body, Message, Parcel};
 use crate::record::MessageFate;
+use crate::record::{RequestPlace, RequestRecord};
 
 impl Workers {
     /// Takes what was heard of a request. False where nobody waits for it any more, unless it is the answer that was taken.
@@ -39,7 +39,7 @@ impl Workers {
             }
             Word::Error(error) => self.fail_request(request, error)?,
             Word::Silence { attempt, reason } => {
-                if *attempt == request.attempts + 1 && request.place == Place::Ready {
+                if *attempt == request.attempts + 1 && request.place == RequestPlace::Ready {
                     self.narrow(&service);
                     self.after_silence(request, reason)?;
                 }
@@ -57,7 +57,7 @@ impl Workers {
             false => until_ms.saturating_add(self.outbox.records.limits.service_time_to_live_ms),
         };
         let due_ms = until_ms.min(expires_ms);
-        if !matches!(request.place, Place::Taken(_)) {
+        if !matches!(request.place, RequestPlace::Taken(_)) {
             self.widen(&request.message.to.without_key());
         }
         let message = request.message.clone();
@@ -65,7 +65,7 @@ impl Workers {
             expires_ms,
             ..request
         };
-        self.time_request(request, Place::Taken(due_ms), due_ms)?;
+        self.time_request(request, RequestPlace::Taken(due_ms), due_ms)?;
         self.release_sender(&message)?;
         self.ask_more(&message.to.without_key())
     }
@@ -96,8 +96,9 @@ impl Workers {
             self.outbox
                 .records
                 .note_still_waiting(&request.message, request.attempts)?;
+            self.outbox.records.note_error(&request, error);
             self.outbox.tell_attempt(&request, &said(error), rest_ms)?;
-            return self.time_request(request, Place::Resting(due_ms), due_ms);
+            return self.time_request(request, RequestPlace::Resting(due_ms), due_ms);
         }
         self.remove_request(&request)?;
         match &error.answer {
@@ -131,6 +132,7 @@ impl Workers {
         self.outbox
             .records
             .note_still_waiting(&request.message, request.attempts)?;
+        self.outbox.records.note_silence(&request, reason);
         self.outbox.tell_attempt(&request, reason, 0)?;
         let service = request.message.to.without_key();
         self.leave_place(&request);
@@ -139,30 +141,29 @@ impl Workers {
     }
 
     /// The call asks again, because its patience with this attempt is over.
-    pub(super) fn request_sooner(&mut self, id: MessageId) -> Result<(), ShardError> {
-        let Some(mut request) = self.outbox.records.open_request(id)? else {
-            return Ok(());
-        };
+    pub(super) fn request_sooner(&mut self, mut request: RequestRecord) -> Result<(), ShardError> {
         let most = attempts_of(&request.message).unwrap_or(u32::MAX);
-        if request.place != Place::Ready || request.attempts + 1 >= most {
+        if request.place != RequestPlace::Ready || request.attempts + 1 >= most {
             return Ok(());
         }
         request.attempts += 1;
         self.outbox
             .records
             .note_still_waiting(&request.message, request.attempts)?;
-        self.outbox.tell_attempt(&request, "no answer in time", 0)?;
+        let reason = "no answer in time";
+        self.outbox.records.note_silence(&request, reason);
+        self.outbox.tell_attempt(&request, reason, 0)?;
         self.outbox.records.keep_request(&request);
         self.ask_again(&request)
     }
 
     /// Makes a request again that the leader makes now.
-    fn ask_again(&mut self, request: &RequestRecord) -> Result<(), ShardError> {
+    pub(super) fn ask_again(&mut self, request: &RequestRecord) -> Result<(), ShardError> {
         let service = request.message.to.without_key();
         let dispatcher = self.dispatcher(&service);
         if dispatcher.window.contains_key(&request.number) {
-            let ask = dispatch(&*self.outbox.records.store, request, true)?;
-            self.outbox.records.actions.push(Action::Ask(ask));
+            let ask = ask(&*self.outbox.records.store, request, true)?;
+            self.outbox.records.actions.extend(ask);
         }
         Ok(())
     }

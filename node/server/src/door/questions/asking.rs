@@ -141,7 +141,7 @@ pub(in crate::door) fn asked(call: &[u8]) -> Result<AskedHere, String> {
         Instance Instances History Output Computed Message Story Serving Program DeadLetters Sent Taken Frame
         Reply Moving Doing Counts LastUntil TakenAt
         LimitsSince ServedAt ServedBefore IsPaused Labelled LabelsOf NextTimer Keeps PostedStep
-        ScheduledRun
+        ScheduledRun Requests
     }
 }
 

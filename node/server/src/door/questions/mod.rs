@@ -575,6 +575,21 @@ impl Question for PostedStep {
     }
 }
 
+/// The status of the requests of these calls.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Requests(pub Vec<vm::CallId>);
+
+impl Question for Requests {
+    type Answer = Vec<Option<query::calls::RequestStatus>>;
+    const ASKED: u32 = 40;
+    const ANSWERED: u32 = 40;
+
+    fn answer(&self, _: &Door, reader: &dyn StateRead) -> Result<Self::Answer, QueryError> {
+        let status = |call| query::calls::status(reader, call);
+        self.0.iter().map(status).collect()
+    }
+}
+
 /// Instances that an expression chooses.
 impl Question for Select {
     type Answer = Selected;

@@ -18,6 +18,23 @@ fn asked(json: &str) -> Result<HttpRequest, Fault> {
     )
 }
 
+fn dispatch() -> Dispatch {
+    Dispatch {
+        service: transport::Address::bare(Namespace::default(), "Http").unwrap(),
+        stamp: stamp(),
+        from: None,
+        body: cluster::message::Body::default(),
+        call: None,
+        key: StepKey([7; 16]),
+        attempt: 1,
+        may_repeat: false,
+        attempts: Some(1),
+        until_ms: 0,
+        deadline_ms: None,
+        token: Some([10; 32]),
+    }
+}
+
 fn header<'h>(request: &'h HttpRequest, name: &str) -> Option<&'h str> {
     let mut headers = request.headers.iter();
     headers
@@ -32,7 +49,7 @@ fn answered(media_type: &str, body: &[u8]) -> (&'static str, String) {
         headers: vec![("content-type".to_owned(), media_type.to_owned())],
         body: Bytes::copy_from_slice(body),
     };
-    let (field, value) = body_of(&response);
+    let (field, value) = body_of(&response).remove(0);
     (field, value.to_json())
 }
 
@@ -148,21 +165,8 @@ fn a_body_is_a_value_a_text_or_base64() {
 #[test]
 fn the_server_gets_an_address_where_the_message_wants_it() {
     let placed = |message: &str, call: Option<vm::CallId>| {
-        let service = transport::Address::bare(Namespace::default(), "Http").unwrap();
         let message = Data::from_json(message, &vm::Limits::default()).unwrap();
-        let call = Dispatch {
-            service,
-            stamp: stamp(),
-            from: None,
-            body: cluster::message::Body::default(),
-            call,
-            key: StepKey([7; 16]),
-            attempt: 1,
-            may_repeat: false,
-            attempts: Some(1),
-            until_ms: 0,
-            token: Some([10; 32]),
-        };
+        let call = Dispatch { call, ..dispatch() };
         let placed = webhook::placed(
             ("https://a.example", transport::ShardId(3)),
             &call,
@@ -193,4 +197,38 @@ fn the_server_gets_an_address_where_the_message_wants_it() {
         assert!(placed(refused, call).is_err(), "{refused}");
     }
     assert!(placed(r#"{"webhook":"a"}"#, None).is_err(), "nobody waits");
+}
+
+#[test]
+fn a_body_keeps_long_ids_and_is_read_in_its_charset() {
+    let id = answered("application/json", b"[9007199254740993]");
+    assert_eq!(id, ("body", r#"["9007199254740993"]"#.to_owned()));
+    for media_type in ["text/plain", "application/json"] {
+        let (field, text) = answered(&format!("{media_type}; charset=latin1"), b"\"J\xf6rg\"");
+        assert!(field == "body" && text.contains("Jörg"), "{text}");
+    }
+}
+
+#[test]
+fn an_attempt_has_its_share_of_the_time_of_its_call() {
+    let time_ms = |attempt, attempts, now_ms| {
+        let call = Dispatch {
+            attempt,
+            attempts: Some(attempts),
+            deadline_ms: Some(600_000),
+            ..dispatch()
+        };
+        time_of_attempt_ms(&call, now_ms) / 10_000 * 10_000
+    };
+    assert_eq!(time_ms(1, 1, 0), 600_000);
+    assert_eq!(time_ms(1, 2, 0), 300_000);
+    assert_eq!(time_ms(2, 2, 300_000), 300_000);
+    // Neither of these calls has a `timeout`; the second has `otherwise`.
+    for deadline_ms in [None, Some(86_400_000)] {
+        let call = Dispatch {
+            deadline_ms,
+            ..dispatch()
+        };
+        assert_eq!(time_of_attempt_ms(&call, 0), 0);
+    }
 }

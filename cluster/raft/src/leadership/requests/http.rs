@@ -1,0 +1,109 @@
+//! Runs the attempts of `Http` requests: each waits for a connection slot, and is aborted when its call ends.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use cluster::BuiltIn;
+use cluster::dispatch::{Dispatch, Word};
+use tokio::sync::{Semaphore, watch};
+use transport::MessageId;
+
+use super::{DriverParts, admission, note_attempt, perform_once, record};
+
+/// The requests that have an attempt queued or in flight.
+pub(super) struct Attempts {
+    slots: Arc<Semaphore>,
+    /// Counts the attempts of each request. Dropping the sender aborts them.
+    started: BTreeMap<MessageId, watch::Sender<u64>>,
+}
+
+impl Attempts {
+    pub(super) fn new(slots: usize) -> Self {
+        Self {
+            slots: Arc::new(Semaphore::new(slots)),
+            started: BTreeMap::new(),
+        }
+    }
+
+    /// The task of one attempt.
+    pub(super) fn start(
+        &mut self,
+        parts: Arc<DriverParts>,
+        request: Dispatch,
+    ) -> impl Future<Output = ()> + use<> {
+        // The shard's window bounds the size of the map.
+        self.started.retain(|_, started| !started.is_closed());
+        let started = self.started.entry(request.stamp.id).or_default();
+        started.send_modify(|count| *count += 1);
+        let attempt = Attempt {
+            number: *started.borrow(),
+            started: started.subscribe(),
+        };
+        let slots = Arc::clone(&self.slots);
+        async move {
+            if let Some(word) = attempt.run(&parts, &slots, &request).await {
+                record(&parts, request.stamp.id, word).await;
+            }
+        }
+    }
+
+    /// Aborts the attempts of a request.
+    pub(super) fn abort(&mut self, request: MessageId) {
+        self.started.remove(&request);
+    }
+}
+
+struct Attempt {
+    number: u64,
+    started: watch::Receiver<u64>,
+}
+
+impl Attempt {
+    /// Returns what is to be recorded.
+    async fn run(
+        &self,
+        parts: &DriverParts,
+        slots: &Semaphore,
+        request: &Dispatch,
+    ) -> Option<Word> {
+        let queued = async {
+            (
+                slots.acquire().await,
+                admission::admit(parts, request).await,
+            )
+        };
+        let (_slot, admitted) = self.unless_aborted(queued).await?;
+        if let Err(rejection) = admitted {
+            return rejection.word(request);
+        }
+        if self.is_superseded() {
+            return None;
+        }
+        let start = parts.clock.unix_nanos();
+        let performed = perform_once(parts, BuiltIn::Http, request);
+        let Some(word) = self.unless_aborted(performed).await else {
+            let timed_out = admission::is_expired(parts, request);
+            let error = timed_out.then(|| "no response before the call timed out".to_owned());
+            note_attempt(parts, request, start, error);
+            return None;
+        };
+        // The shard counted this attempt as failed when it began the next one.
+        let is_lost =
+            matches!(&word, Word::Error(error) if error.passing && error.status.is_none());
+        (!(is_lost && self.is_superseded())).then_some(word)
+    }
+
+    fn is_superseded(&self) -> bool {
+        *self.started.borrow() != self.number
+    }
+
+    async fn unless_aborted<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        let mut started = self.started.clone();
+        let aborted = async { while started.changed().await.is_ok() {} };
+        tokio::select! {
+            biased;
+            () = aborted => None,
+            done = work => Some(done),
+        }
+    }
+}

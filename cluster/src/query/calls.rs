@@ -1,0 +1,86 @@
+//! The requests of open calls to services: for the dispatchers, for the leader before it sends one, and for `get`.
+
+use serde::{Deserialize, Serialize};
+use transport::MessageId;
+use vm::CallId;
+
+use crate::keys::{self, QueryError, decode};
+use crate::record::{AttemptError, RequestPlace, RequestRecord};
+use crate::store::StateRead;
+
+/// The status of the request of an open call.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RequestStatus {
+    /// What it waits for.
+    pub place: RequestPlace,
+    /// Attempts that have failed.
+    pub attempts: u32,
+    /// Why the latest of them failed.
+    pub last_error: Option<AttemptError>,
+    /// When it is given up, in milliseconds of shard time.
+    pub expires_ms: u64,
+}
+
+/// The status of a call's request, if this shard has it.
+///
+/// # Errors
+///
+/// The store's, or a corrupt record.
+pub fn status(reader: &dyn StateRead, call: &CallId) -> Result<Option<RequestStatus>, QueryError> {
+    let Some(request) = request_of_call(reader, call)? else {
+        return Ok(None);
+    };
+    Ok(Some(RequestStatus {
+        place: request.place,
+        attempts: request.attempts,
+        last_error: read(reader, &keys::call_error(call))?,
+        expires_ms: request.expires_ms,
+    }))
+}
+
+/// Whether a call still waits for this request.
+///
+/// # Errors
+///
+/// The store's, or a corrupt record.
+pub fn is_wanted(
+    reader: &dyn StateRead,
+    call: &CallId,
+    request: MessageId,
+) -> Result<bool, QueryError> {
+    // The mark is read first: the entry that removes it also removes the request, and may be applied between the reads.
+    Ok(
+        !is_withdrawn(reader, call)?
+            && read(reader, &keys::request_of_call(call))? == Some(request),
+    )
+}
+
+/// Whether the withdrawal of a call waits in the run queue.
+pub(crate) fn is_withdrawn(reader: &dyn StateRead, call: &CallId) -> Result<bool, QueryError> {
+    Ok(reader.get(&keys::call_withdrawn(call))?.is_some())
+}
+
+pub(crate) fn request(
+    reader: &dyn StateRead,
+    id: MessageId,
+) -> Result<Option<RequestRecord>, QueryError> {
+    read(reader, &keys::request(id))
+}
+
+pub(crate) fn request_of_call(
+    reader: &dyn StateRead,
+    call: &CallId,
+) -> Result<Option<RequestRecord>, QueryError> {
+    match read(reader, &keys::request_of_call(call))? {
+        Some(id) => request(reader, id),
+        None => Ok(None),
+    }
+}
+
+fn read<T: serde::de::DeserializeOwned>(
+    reader: &dyn StateRead,
+    key: &[u8],
+) -> Result<Option<T>, QueryError> {
+    let bytes = reader.get(key)?;
+    bytes.map(|bytes| decode(key, &bytes)).transpose()
+}

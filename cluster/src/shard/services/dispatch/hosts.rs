@@ -1,0 +1,160 @@
+//! Queues the requests of `Http` by host, so that a slow server delays only the requests to itself.
+//!
+//! The queues are an index in memory over the stored requests. Like the dispatcher's window, they decide only when the
+//! leader sends a request; no stored state depends on them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use transport::MessageId;
+use vm::Data;
+
+use crate::limits::SERVICE_ROOM_MAX;
+use crate::message::Body;
+
+/// Open requests from which on only idle hosts get another one. The remaining capacity is reserved for them, because a
+/// few slow hosts would otherwise use all of it.
+const SHARED_MAX: u64 = SERVICE_ROOM_MAX / 2;
+
+/// Scheme, host and port.
+type Origin = Arc<str>;
+
+/// A host's position among those with queued requests: fewest open requests first, then the oldest queued request.
+type Rank = (u64, u64, Origin);
+
+#[derive(Default)]
+struct Host {
+    open: u64,
+    queued: BTreeMap<u64, MessageId>,
+}
+
+impl Host {
+    fn rank(&self, origin: &Origin) -> Option<Rank> {
+        let (oldest, _) = self.queued.first_key_value()?;
+        Some((self.open, *oldest, Arc::clone(origin)))
+    }
+}
+
+/// The ready requests of one `Http` dispatcher, by their numbers.
+#[derive(Default)]
+pub(super) struct HostQueues {
+    /// The highest number that was added.
+    last: u64,
+    origins: BTreeMap<u64, Origin>,
+    hosts: BTreeMap<Origin, Host>,
+    ranks: BTreeSet<Rank>,
+}
+
+impl HostQueues {
+    /// The first number that has not been added yet.
+    pub(super) fn next_number(&self) -> u64 {
+        self.last + 1
+    }
+
+    pub(super) fn add(&mut self, number: u64, id: MessageId, request: &Body) {
+        let origin = origin_of(request);
+        self.last = number;
+        self.update(&origin, |host| host.queued.insert(number, id));
+        self.origins.insert(number, origin);
+    }
+
+    /// Removes a request, whether it is open or queued.
+    pub(super) fn remove(&mut self, number: u64) {
+        if let Some(origin) = self.origins.remove(&number) {
+            self.update(&origin, |host| {
+                if host.queued.remove(&number).is_none() {
+                    host.open -= 1;
+                }
+            });
+        }
+    }
+
+    /// Opens the next request that the limits allow, given the number of open requests to all hosts.
+    pub(super) fn open_next(&mut self, open: u64, per_host: u64) -> Option<(u64, MessageId)> {
+        let (open_here, _, origin) = self.ranks.first()?.clone();
+        let limit = match open_here {
+            0 => SERVICE_ROOM_MAX,
+            _ => SHARED_MAX,
+        };
+        if open_here >= per_host || open >= limit {
+            return None;
+        }
+        self.update(&origin, |host| {
+            host.open += 1;
+            host.queued.pop_first()
+        })
+    }
+
+    /// Changes a host and keeps its rank current.
+    fn update<T>(&mut self, origin: &Origin, change: impl FnOnce(&mut Host) -> T) -> T {
+        let host = self.hosts.entry(Arc::clone(origin)).or_default();
+        if let Some(rank) = host.rank(origin) {
+            self.ranks.remove(&rank);
+        }
+        let result = change(host);
+        self.ranks.extend(host.rank(origin));
+        if host.open == 0 && host.queued.is_empty() {
+            self.hosts.remove(origin);
+        }
+        result
+    }
+}
+
+/// The origin of a request's `url`. Invalid requests share one queue; the leader rejects them immediately.
+fn origin_of(request: &Body) -> Origin {
+    let request = request.data().unwrap_or_default();
+    let url = request.property("url").and_then(Data::as_text);
+    let url = url.map(vm::text::Text::to_string_lossy).unwrap_or_default();
+    let (scheme, rest) = url.trim().split_once("://").unwrap_or_default();
+    let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
+    format!("{scheme}://{authority}")
+        .to_ascii_lowercase()
+        .into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn add(queues: &mut HostQueues, url: &str) -> u64 {
+        let request = Data::object_from([("url", Data::text(url))]).unwrap();
+        let number = queues.next_number();
+        queues.add(number, MessageId([0; 16]), &Body::from_data(request));
+        number
+    }
+
+    fn open_all(queues: &mut HostQueues, open: &mut Vec<u64>) {
+        while let Some((number, _)) = queues.open_next(open.len() as u64, 16) {
+            open.push(number);
+        }
+    }
+
+    #[test]
+    fn many_slow_hosts_leave_capacity_for_an_idle_one() {
+        let (mut queues, mut open) = (HostQueues::default(), Vec::new());
+        for host in 0..40 {
+            for page in 0..20 {
+                add(&mut queues, &format!("http://slow-{host}/{page}"));
+                open_all(&mut queues, &mut open);
+            }
+        }
+        let quick = add(&mut queues, "http://quick");
+        open_all(&mut queues, &mut open);
+        assert_eq!(open.last(), Some(&quick));
+        assert!(open.len() as u64 <= SERVICE_ROOM_MAX);
+
+        (1..=quick).for_each(|number| queues.remove(number));
+        assert!(queues.hosts.is_empty() && queues.ranks.is_empty());
+    }
+
+    #[test]
+    fn path_query_and_case_do_not_make_another_host() {
+        let (mut queues, mut open) = (HostQueues::default(), Vec::new());
+        for page in 0..10 {
+            add(&mut queues, &format!("http://a:81/{page}"));
+            add(&mut queues, &format!("HTTP://A:81?page={page}"));
+        }
+        open_all(&mut queues, &mut open);
+        assert_eq!(open, (1..=16).collect::<Vec<_>>());
+    }
+}

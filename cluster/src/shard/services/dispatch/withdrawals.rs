@@ -1,0 +1,152 @@
+//! Withdraws the requests of calls that have ended.
+//!
+//! The end of a call reaches its request as a `Withdraw` message, which may wait in the run queue behind other work.
+//! The call is therefore marked in the store as soon as that message is queued in the request's shard. Neither the
+//! dispatcher nor the leader sends the request of a marked call, so the capacity that one withdrawal frees never goes to
+//! a request whose own withdrawal is still queued.
+
+use bytes::Bytes;
+use transport::Address;
+use vm::{CallId, Intent};
+
+use crate::engine::{Effect, End, Ran, Run, Target};
+use crate::entries::action::Action;
+use crate::keys;
+use crate::message::{Body, Message, Parcel};
+use crate::record::{InstanceRecord, MessageFate};
+use crate::shard::state::hot::Instance;
+use crate::shard::{Outbox, Records, ShardError, Workers};
+
+/// Calls of services, each with its service.
+pub(crate) type ServiceCalls = Vec<(CallId, Target)>;
+
+impl Workers {
+    /// Removes the request of a call that has ended.
+    pub(crate) fn withdraw_request(&mut self, call: &CallId) -> Result<(), ShardError> {
+        let Some(request) = self.outbox.records.request_of_call(call)? else {
+            return Ok(());
+        };
+        let records = &mut self.outbox.records;
+        records
+            .actions
+            .push(Action::Forget(request.message.stamp.id));
+        records.note_message(&request.message, MessageFate::Late);
+        self.remove_request(&request)
+    }
+}
+
+impl Outbox {
+    /// Withdraws everything that a run waits for, because it is over: its calls of services, and its children.
+    pub(crate) fn withdraw_calls(&mut self, instance: &mut Instance) -> Result<(), ShardError> {
+        if instance.record.snapshot.is_some() {
+            self.load_run(instance)?;
+        }
+        let requests = instance.run.as_ref().map(|run| run.requests());
+        let mut calls = requests.unwrap_or_default();
+        calls.retain(|(_, callee)| callee.key.is_some() || self.records.keeps_requests());
+        self.send_withdrawals(&instance.record, calls)
+    }
+
+    /// Sends a `Withdraw` for each of these calls of an instance.
+    pub(crate) fn send_withdrawals(
+        &mut self,
+        caller: &InstanceRecord,
+        calls: Vec<(CallId, Target)>,
+    ) -> Result<(), ShardError> {
+        for (call, callee) in calls {
+            let namespace = caller.address.namespace().clone();
+            let Ok(to) = Address::new(namespace, callee.name, callee.key) else {
+                continue;
+            };
+            let stamp = self.records.own_stamp(Some(&caller.cause));
+            self.send(Parcel::Message(Message {
+                stamp,
+                from: Some(caller.address.clone()),
+                to,
+                program: None,
+                hops: 0,
+                body: Body::default(),
+                intent: Intent::Withdraw(call),
+            }))?;
+        }
+        Ok(())
+    }
+}
+
+impl Records {
+    /// Whether the shard marks withdrawn calls, and stores the last error of each open one.
+    pub(crate) fn tracks_calls(&self) -> bool {
+        self.semantics >= vm::semantics::FOURTH
+    }
+
+    /// The call that a message withdraws from a service, if the shard tracks calls.
+    pub(crate) fn withdrawn_by(&self, message: &Message) -> Option<CallId> {
+        match message.intent {
+            Intent::Withdraw(call) if message.to.key().is_none() && self.tracks_calls() => {
+                Some(call)
+            }
+            _ => None,
+        }
+    }
+
+    /// Marks the call that a parcel withdraws. To be called for each parcel that enters the run queue.
+    pub(crate) fn mark_withdrawal(&mut self, parcel: &Parcel) {
+        if let Parcel::Message(message) = parcel
+            && let Some(call) = self.withdrawn_by(message)
+        {
+            let mark = Bytes::from_static(&[1]);
+            self.store.put(&keys::call_withdrawn(&call), mark);
+        }
+    }
+
+    /// Removes the mark when the withdrawal leaves the run queue.
+    pub(crate) fn unmark_withdrawal(&mut self, call: &CallId) {
+        self.store.delete(&keys::call_withdrawn(call));
+    }
+
+    /// The calls of services that a run has open, if the shard tracks calls.
+    pub(crate) fn service_calls(&self, run: Option<&dyn Run>) -> ServiceCalls {
+        let run = run.filter(|_| self.tracks_calls());
+        let mut calls = run.map(Run::requests).unwrap_or_default();
+        calls.retain(|(_, callee)| callee.key.is_none());
+        calls
+    }
+
+    /// Those of `calls` that `run` does not have open.
+    pub(crate) fn dropped_calls(
+        &self,
+        mut calls: ServiceCalls,
+        run: Option<&dyn Run>,
+    ) -> ServiceCalls {
+        let kept = self.service_calls(run).into_iter().map(|(call, _)| call);
+        let kept: std::collections::BTreeSet<CallId> = kept.collect();
+        calls.retain(|(call, _)| !kept.contains(call));
+        calls
+    }
+
+    /// The calls that a failed turn leaves without a caller. Such a turn emits no withdrawals, because the run may be
+    /// rolled back. `open` are the calls from before the turn; `survivor` is the state in which the run continues or ends.
+    pub(crate) fn abandoned_calls(
+        &self,
+        mut open: ServiceCalls,
+        ran: &Ran,
+        survivor: Option<&dyn Run>,
+    ) -> ServiceCalls {
+        let has_failed = match &ran.end {
+            End::Failed(thrown) => thrown.failure.code != vm::CANCELLED,
+            end => matches!(end, End::Trapped(_)),
+        };
+        if !has_failed || !self.tracks_calls() {
+            return Vec::new();
+        }
+        open.extend(ran.effects.iter().filter_map(|effect| match effect {
+            Effect::Send {
+                to: Some(service),
+                intent: Intent::Request(call, _),
+                ..
+            } => Some((*call, service.clone())),
+            _ => None,
+        }));
+        self.dropped_calls(open, survivor)
+    }
+}
