@@ -26,7 +26,8 @@ pub use labels::LabelsRecord;
 pub(crate) use meta::Meta;
 pub use meta::ShardIdentity;
 pub use missed::{MissReason, MissedTimes};
-pub(crate) use service::DispatcherRecord;
+pub use service::{AttemptError, RequestPlace};
+pub(crate) use service::{DispatcherRecord, RequestRecord};
 pub(crate) use standing::Counted;
 pub use standing::{Census, Standing};
 

@@ -17,20 +17,18 @@ impl Records {
         self.semantics >= vm::semantics::FOURTH
     }
 
-    /// Whether a run whose turn was rolled back has to undo its sagas before it fails.
-    pub(in crate::shard) fn must_undo(
-        &self,
-        instance: &Instance,
-        given: &Given,
-        ran: &Ran,
-    ) -> bool {
-        matches!(ran.end, End::Trapped(_))
+    /// Whether a run whose turn was rolled back has to undo its sagas before it fails. If the turn ends the run without
+    /// undoing them, this adds what is left in doubt to its remarks.
+    pub(in crate::shard) fn prepare_end(&self, instance: &Instance, given: &Given, ran: &mut Ran, restarts: bool) -> bool {
+        let fails = matches!(ran.end, End::Trapped(_)) && !restarts;
+        let must_undo = fails
             && self.reports_sagas()
             && !matches!(given.input, TurnInput::Cancel { .. })
-            && instance
-                .run
-                .as_ref()
-                .is_some_and(|run| run.has_work_to_undo())
+            && instance.run.as_ref().is_some_and(|run| run.has_work_to_undo());
+        if fails && !must_undo || matches!(ran.end, End::KilledSelf) {
+            ran.remarks.unresolved.extend(self.abandoned(instance));
+        }
+        must_undo
     }
 
     /// Keeps the error of a run that undoes its sagas first, and returns the input that starts that.
@@ -69,7 +67,7 @@ impl Records {
     }
 
     /// The side effects that a loaded run leaves in doubt if it ends as it is.
-    pub(in crate::shard) fn abandoned(&self, instance: &Instance) -> Vec<String> {
+    fn abandoned(&self, instance: &Instance) -> Vec<String> {
         let is_running = instance.record.status == InstanceStatus::Running;
         let run = instance
             .run
