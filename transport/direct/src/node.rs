@@ -124,6 +124,7 @@ impl Direct {
             renamed: Notify::new(),
             tasks: Mutex::default(),
         });
+        shared.spawn(shared.tls.clone().watch());
         shared.spawn(accept::accept(Arc::clone(&shared), listener));
         shared.spawn(announce::announce(Arc::clone(&shared), control));
         Ok(Direct { shared })

@@ -360,6 +360,42 @@ async fn certificates_of_one_authority_let_nodes_in_and_others_out() {
 }
 
 #[tokio::test]
+async fn replaced_certificates_and_authorities_apply_without_a_restart() {
+    let (old, new) = (Authority::new(), Authority::new());
+    let network = MemoryNetwork::default();
+    let with = |files: &TlsFiles| DirectOptions {
+        tls: Some(files.clone()),
+        ..options()
+    };
+    let (mounted, renewed) = (tempfile::tempdir().unwrap(), new.files("renewed"));
+    let files = TlsFiles {
+        certificate: mounted.path().join("tls.crt"),
+        key: mounted.path().join("tls.key"),
+        authority: mounted.path().join("ca.crt"),
+    };
+    let mount = |from: &TlsFiles| {
+        std::fs::copy(&from.certificate, &files.certificate).unwrap();
+        std::fs::copy(&from.key, &files.key).unwrap();
+        let authority = std::fs::read_to_string(&from.authority).unwrap();
+        std::fs::write(&files.authority, format!("\u{feff}{authority}")).unwrap();
+    };
+    mount(&old.files("first"));
+    let first = TestNode::start(&network, 1, &with(&files)).await;
+    let second = TestNode::start(&network, 2, &with(&old.files("second"))).await;
+    until("the old authority connects", || first.knows(&second)).await;
+    mount(&renewed);
+    until("the removed authority disconnects", || {
+        !first.knows(&second)
+    })
+    .await;
+    let third = TestNode::start(&network, 3, &with(&new.files("third"))).await;
+    until("the new certificate is used in both directions", || {
+        first.knows(&third) && third.knows(&first)
+    })
+    .await;
+}
+
+#[tokio::test]
 async fn certificates_that_cannot_be_used_are_named() {
     let network = MemoryNetwork::default();
     let below: Arc<dyn Bus> = Arc::new(network.bus(NodeId(1)));

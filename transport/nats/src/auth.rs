@@ -45,7 +45,8 @@ pub enum NatsAuth {
 impl NatsAuth {
     /// What a file's text is.
     fn read(text: &str) -> NatsAuth {
-        let text = text.trim();
+        // Editors on Windows put a byte-order mark first.
+        let text = text.trim_start_matches('\u{feff}').trim();
         if text.contains(CREDENTIALS) {
             return NatsAuth::Credentials {
                 text: text.to_owned(),
@@ -164,6 +165,7 @@ mod tests {
             (shown.username.as_deref(), shown.password.as_deref()),
             (Some("node"), Some("pass:word"))
         );
+        assert!(of_file(&format!("\u{feff}{seed}\r\n")).nkey.is_some());
         assert_eq!(of_file("s3cret\n").token.as_deref(), Some("s3cret"));
     }
 
