@@ -220,6 +220,9 @@ pub struct ForkView {
     /// Questions that nobody answers here.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unanswered: Vec<SaidView>,
+    /// Why the result may be incomplete or wrong, and which of the requested changes had no effect.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// A message of a fork.
@@ -248,6 +251,15 @@ pub struct ForkedView {
     pub now: Vec<JsonText>,
     /// `waiting`, `completed`, `failed` or `killed`: now.
     pub status: String,
+    /// Its real status.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub status_then: Option<String>,
+    /// What it completed with in the fork.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub result: Option<JsonText>,
+    /// What it really completed with.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub result_then: Option<JsonText>,
 }
 
 /// What is looked for among the instances of a worker. Expressions are functions `(s, w) => …`.

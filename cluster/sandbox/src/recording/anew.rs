@@ -42,6 +42,8 @@ pub struct Anew {
     pub(super) answers: Answers,
     pub(super) due: Vec<Due>,
     pub(super) open: Vec<Question>,
+    /// Recorded questions that were asked again, and had never been answered.
+    pub(super) unanswered: Vec<Question>,
     pub(super) events: Vec<Event>,
     /// How often it has gone on.
     pub(super) rounds: u64,
@@ -49,12 +51,13 @@ pub struct Anew {
     pub(super) is_given_up: Arc<AtomicBool>,
 }
 
-/// An answer on its way.
+/// An answer or a progress note on its way.
 pub(super) struct Due {
     /// When it comes, in virtual milliseconds.
     at_ms: u64,
     question: Question,
-    answer: Data,
+    body: Data,
+    is_answer: bool,
 }
 
 impl Anew {
@@ -100,6 +103,7 @@ impl Anew {
             answers,
             due: Vec::new(),
             open: Vec::new(),
+            unanswered: Vec::new(),
             events: Vec::new(),
             rounds: 0,
             is_given_up: Arc::default(),
@@ -151,7 +155,8 @@ impl Anew {
         self.due.push(Due {
             at_ms,
             question,
-            answer,
+            body: answer,
+            is_answer: true,
         });
     }
 
@@ -163,15 +168,19 @@ impl Anew {
         self.events.extend(events);
         let now_ms = self.sandbox.clock_ms;
         for question in asked {
-            match self.answers.take(&question) {
-                None => self.open.push(question),
-                Some(None) => {}
-                Some(Some((after_ms, answer))) => self.due.push(Due {
-                    at_ms: now_ms + after_ms,
-                    question,
-                    answer,
-                }),
+            let Some(responses) = self.answers.take(&question) else {
+                self.open.push(question);
+                continue;
+            };
+            if !responses.iter().any(|response| response.is_answer) {
+                self.unanswered.push(question.clone());
             }
+            self.due.extend(responses.into_iter().map(|response| Due {
+                at_ms: now_ms + response.after_ms,
+                question: question.clone(),
+                body: response.body,
+                is_answer: response.is_answer,
+            }));
         }
     }
 
@@ -213,13 +222,16 @@ impl Anew {
             return Ok(());
         };
         let Due {
-            question, answer, ..
+            question,
+            body,
+            is_answer,
+            ..
         } = self.due.remove(at);
         Ok(self.sandbox.give(Given {
+            intent: question.intent(is_answer),
             to: question.from,
             from: Some(question.to),
-            body: answer,
-            intent: Intent::Answer(question.call),
+            body,
         })?)
     }
 
@@ -248,6 +260,11 @@ impl Anew {
                 message,
                 call,
             } => (from, message, Intent::Answer(call.0)),
+            Input::Progress {
+                from,
+                message,
+                call,
+            } => (from, message, Intent::Progress(call.0)),
             Input::Told {
                 from,
                 message,
@@ -270,7 +287,7 @@ impl Anew {
                 }
                 return Ok(());
             }
-            _ => return Ok(()),
+            Input::Timer { .. } => return Ok(()),
         };
         let from = from.as_deref().map(address).transpose()?;
         Ok(self.sandbox.give(Given {

@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cluster::dispatch::{Dispatch, Word};
 use transport::{Address, MessageId};
-use vm::{CallId, Data};
+use vm::{CallId, Data, Intent};
 
-use super::{Input, Recording, RecordingError, Step};
+use super::{Input, Recording, RecordingError};
 use crate::Outside;
 use crate::event::data;
 
@@ -29,8 +29,26 @@ pub struct Question {
 struct Asked {
     to: String,
     message: Data,
-    /// After how many milliseconds, and what; none: it was never answered.
-    answer: Option<(u64, Data)>,
+    /// Its progress notes and its answer, if there was one, in order.
+    responses: Vec<Response>,
+}
+
+/// A progress note or an answer that was recorded.
+pub(super) struct Response {
+    /// Milliseconds after the question.
+    pub(super) after_ms: u64,
+    pub(super) body: Data,
+    pub(super) is_answer: bool,
+}
+
+impl Question {
+    /// The intent of its answer, or of a progress note.
+    pub(super) fn intent(&self, is_answer: bool) -> Intent {
+        match is_answer {
+            true => Intent::Answer(self.call),
+            false => Intent::Progress(self.call),
+        }
+    }
 }
 
 /// The recorded questions that nobody has asked again.
@@ -51,42 +69,54 @@ impl Answers {
                 let later = recording.steps[at..]
                     .iter()
                     .filter(|later| later.of == step.of);
-                let mut answers = later.filter_map(|later| match &later.input {
-                    Input::Reply {
-                        message,
-                        call: answered,
-                        ..
-                    } if *answered == call => Some((later, message)),
-                    _ => None,
-                });
-                let answer = answers.next().map(|(later, message): (&Step, _)| {
-                    let data = message.data().map_err(RecordingError::Unreadable)?;
-                    Ok::<_, RecordingError>((later.time.saturating_sub(step.time), data))
-                });
+                let mut responses = Vec::new();
+                for later in later {
+                    let (message, is_answer) = match &later.input {
+                        Input::Reply {
+                            message, call: of, ..
+                        } if *of == call => (message, true),
+                        Input::Progress {
+                            message, call: of, ..
+                        } if *of == call => (message, false),
+                        _ => continue,
+                    };
+                    responses.push(Response {
+                        after_ms: later.time.saturating_sub(step.time),
+                        body: message.data().map_err(RecordingError::Unreadable)?,
+                        is_answer,
+                    });
+                    if is_answer {
+                        break;
+                    }
+                }
                 asked.push(Asked {
                     to: sent.to.clone(),
                     message: sent.message.data().map_err(RecordingError::Unreadable)?,
-                    answer: answer.transpose()?,
+                    responses,
                 });
             }
         }
         Ok(Answers(asked))
     }
 
-    /// Forgets what was never answered, and what is answered otherwise now.
+    /// Forgets the questions to services whose answers are overridden.
     pub(super) fn leave(&mut self, others: &BTreeMap<String, Data>) {
-        let name = |to: &str| to.split('/').next().unwrap_or_default().to_owned();
         self.0
-            .retain(|asked| asked.answer.is_some() && !others.contains_key(&name(&asked.to)));
+            .retain(|asked| !others.contains_key(name_of(&asked.to)));
     }
 
     /// What was answered to an equal question; none where nobody had asked it.
-    pub(super) fn take(&mut self, question: &Question) -> Option<Option<(u64, Data)>> {
+    pub(super) fn take(&mut self, question: &Question) -> Option<Vec<Response>> {
         let to = question.to.to_string();
         let is_it = |asked: &Asked| asked.to == to && asked.message == question.message;
         let at = self.0.iter().position(is_it)?;
-        Some(self.0.remove(at).answer)
+        Some(self.0.remove(at).responses)
     }
+}
+
+/// The name in `NAME` or `NAME/KEY`.
+fn name_of(address: &str) -> &str {
+    address.split('/').next().unwrap_or_default()
 }
 
 /// Notes what services are asked.

@@ -16,10 +16,11 @@ use vm::{CallId, Data, Program, Worker};
 use super::again::Again;
 use super::anew::{address, sandbox};
 use super::answers::{Answers, Question};
+use super::comparison::diverging;
 use super::engine::{Begun, Runs};
 use super::standing::{Emitted, Played, Standing, emitted, states};
-use super::{Anew, Input, Outcome, Recording, RecordingError, Said, Step};
-use crate::Event;
+use super::{Anew, Call, Input, Outcome, Recording, RecordingError, Said, Step};
+use crate::{Event, Status};
 
 /// An instance at the moment, and what became of it.
 #[derive(Clone)]
@@ -111,6 +112,8 @@ pub struct Forking {
     pub answers: BTreeMap<String, Data>,
     /// Whether what came later from outside comes here too.
     pub is_live: bool,
+    /// Whether it stops at the last recorded step, so that its end can be compared with history.
+    pub stops_with_history: bool,
     /// Set by whoever does not wait any longer: it ends soon after.
     pub is_given_up: Arc<AtomicBool>,
 }
@@ -128,6 +131,16 @@ pub struct Forked {
     pub names: BTreeSet<String>,
     /// Questions that nobody answers.
     pub questions: Vec<Question>,
+    /// Why the result may be incomplete or wrong, and which of the requested changes had no effect.
+    pub warnings: Vec<String>,
+}
+
+impl Forked {
+    /// The recorded instances whose messages, state or status are not the real ones.
+    #[must_use]
+    pub fn diverging(&self) -> BTreeSet<String> {
+        diverging(&self.then, &self.now)
+    }
 }
 
 impl Forking {
@@ -139,12 +152,18 @@ impl Forking {
         let mut forked = Forked::default();
         let recording = self.then(&mut forked)?;
         let mut anew = self.begin(&recording)?;
+        let mut asked = BTreeSet::new();
         while let Some(question) = anew.go_on()? {
+            asked.insert(question.to.name().to_owned());
             match self.answers.get(question.to.name()) {
                 Some(answer) => anew.answer(question, answer.clone()),
                 None => forked.questions.push(question),
             }
         }
+        forked.questions.append(&mut anew.unanswered);
+        forked.warnings = self.ineffective(asked, &|text| {
+            anew.names.contains(text) || anew.runs.instances.contains(text)
+        });
         forked.now = Played {
             instances: anew.standing()?,
             emitted: anew.events().iter().filter_map(emitted).collect(),
@@ -164,6 +183,35 @@ impl Forking {
         Ok(forked)
     }
 
+    /// Describes the requested changes that changed nothing. `asked` has the names that were called in the fork.
+    fn ineffective(
+        &self,
+        mut asked: BTreeSet<String>,
+        is_played: &dyn Fn(&str) -> bool,
+    ) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for stood in &self.stood {
+            let pending = stood.worker.iter().flat_map(Worker::requests);
+            asked.extend(pending.map(|(_, service)| service.name));
+            for later in &stood.later {
+                let sender = later.step.input.from().filter(|from| is_played(from));
+                if let Some(sender) =
+                    sender.filter(|_| later.instead != Instead::Same && !later.was_sent)
+                {
+                    warnings.push(format!(
+                        "step {} of {} was not changed: {sender} runs in the fork, and decides what it sends",
+                        later.step.step, stood.instance
+                    ));
+                }
+            }
+        }
+        let unused = self.answers.keys().filter(|name| !asked.contains(*name));
+        warnings.extend(unused.map(|name| {
+            format!("the answer for `{name}` was not used: no service of that name was called")
+        }));
+        warnings
+    }
+
     /// What was: the recorded later steps, with what they sent.
     fn then(&self, forked: &mut Forked) -> Result<Recording, RecordingError> {
         let mut steps = Vec::new();
@@ -173,17 +221,26 @@ impl Forking {
             if let Some(worker) = &stood.worker {
                 again.stand(&stood.instance, &stood.program, worker.clone());
             }
+            let mut result = Data::Undefined;
             for later in &stood.later {
                 let mut step = later.step.clone();
                 let done = again.step(&step)?;
+                if let Outcome::Completed(said) = &done.outcome {
+                    result = said.data().map_err(RecordingError::Unreadable)?;
+                }
                 (step.outcome, step.sent) = (done.outcome, done.sent);
                 steps.push(step);
             }
             let found = again.worker(&stood.instance);
+            let status = again.status(&stood.instance);
             forked.then.instances.push(Standing {
                 instance: stood.instance.clone(),
-                status: again.status(&stood.instance),
-                result: Data::Undefined,
+                status,
+                result: if status == Status::Completed {
+                    result
+                } else {
+                    Data::Undefined
+                },
                 error: None,
                 states: found
                     .map(|(worker, program)| states(worker, program))
@@ -228,14 +285,16 @@ impl Forking {
             sandbox.deploy(program, &[name])?;
         }
         let is_played = |text: &str| names.contains(text) || runs.instances.contains(text);
-        let mut answers = Answers::of(recording, &is_played)?;
+        let mut answers = Answers::of(&self.with_changes(recording), &is_played)?;
         answers.leave(&self.answers);
         let mut inputs: Vec<Step> = self
             .stood
             .iter()
             .flat_map(|stood| self.inputs(stood, &is_played))
             .collect();
-        inputs.sort_by_key(|step| std::cmp::Reverse(step.time));
+        // They are taken from the end, and inputs of one millisecond have to keep their order.
+        inputs.sort_by_key(|step| step.time);
+        inputs.reverse();
         inputs.extend(
             self.given
                 .iter()
@@ -244,21 +303,43 @@ impl Forking {
         );
         let programs = self.stood.iter();
         let programs = programs.map(|stood| (stood.instance.clone(), Arc::clone(&stood.program)));
+        let recorded_ms = recording
+            .steps
+            .last()
+            .map_or(0, |last| last.time.saturating_sub(self.at_ms));
         Ok(Anew {
             sandbox,
             inputs,
             began_ms: self.at_ms,
-            ends_ms: self.for_ms,
+            ends_ms: match self.stops_with_history {
+                true => self.for_ms.min(recorded_ms),
+                false => self.for_ms,
+            },
             names,
             runs,
             programs: programs.collect(),
             answers,
             due: Vec::new(),
             open: Vec::new(),
+            unanswered: Vec::new(),
             events: Vec::new(),
             rounds: 0,
             is_given_up: Arc::clone(&self.is_given_up),
         })
+    }
+
+    /// The recording with the replies that are replaced or left out. What their turns sent stays: it has recorded answers.
+    fn with_changes(&self, recording: &Recording) -> Recording {
+        let mut changed = recording.clone();
+        let later = self.stood.iter().flat_map(|stood| &stood.later);
+        for later in later.filter(|later| later.instead != Instead::Same) {
+            let is_it =
+                |step: &&mut Step| (&step.of, step.step) == (&later.step.of, later.step.step);
+            if let Some(step) = changed.steps.iter_mut().find(is_it) {
+                step.input = later.comes().map_or(Input::End, |step| step.input);
+            }
+        }
+        changed
     }
 
     /// What comes to an instance by itself: what was on its way, answers to what it had asked, and all else where it is live.
@@ -272,18 +353,37 @@ impl Forking {
         let had_asked = move |call: CallId| {
             asked.is_some_and(|(run, calls)| call.run == run && call.number < calls)
         };
+        // Calls that are in flight at the moment get the overriding answer too.
+        let pending = stood.worker.iter().flat_map(Worker::requests);
+        let overridden: Vec<(CallId, Step)> = pending
+            .filter_map(|(call, service)| {
+                let answer = self.answers.get(&service.name)?;
+                let mut step = self.message(&stood.instance, answer);
+                step.input = Input::Reply {
+                    from: Some(service.to_string()),
+                    message: Said::of(answer),
+                    call: Call(call),
+                };
+                Some((call, step))
+            })
+            .collect();
+        let (calls, answers): (Vec<CallId>, Vec<Step>) = overridden.into_iter().unzip();
+        let is_overridden = move |call: CallId| calls.contains(&call);
         let comes = move |later: &&Later| {
             let is_outside = !later.step.input.from().is_some_and(is_played);
             match &later.step.input {
-                Input::Reply { call, .. } => later.was_sent || is_outside && had_asked(call.0),
+                Input::Reply { call, .. } | Input::Progress { call, .. } => {
+                    !is_overridden(call.0) && (later.was_sent || is_outside && had_asked(call.0))
+                }
                 Input::Message { .. } | Input::Told { .. } => {
                     later.was_sent || is_outside && self.is_live
                 }
                 Input::End | Input::Cancel => self.is_live,
-                _ => false,
+                Input::Start { .. } | Input::Restart { .. } | Input::Timer { .. } => false,
             }
         };
-        stood.later.iter().filter(comes).filter_map(Later::comes)
+        let recorded = stood.later.iter().filter(comes).filter_map(Later::comes);
+        answers.into_iter().chain(recorded)
     }
 
     fn runs(&self, recording: &Recording) -> Runs {

@@ -89,7 +89,11 @@ impl BusUser {
             } => {
                 let namespace = match namespace.as_str() {
                     "*" => None,
-                    name => Namespace::new(name).ok(),
+                    name => match Namespace::new(name) {
+                        Ok(namespace) => Some(namespace),
+                        // No such namespace can exist, so the right covers nothing.
+                        Err(_) => return,
+                    },
                 };
                 let of = |family| {
                     let patterns = subjects.family(family, namespace.as_ref(), name.as_deref());
@@ -120,6 +124,16 @@ mod tests {
     fn users(text: &str) -> Vec<BusUser> {
         let cluster = ClusterName::new("shop").unwrap();
         Rules::read(text).unwrap().bus_users(&cluster)
+    }
+
+    #[test]
+    fn a_right_for_an_impossible_namespace_covers_no_subject() {
+        let key = nkeys::KeyPair::new_user().public_key();
+        let namespace = "n".repeat(65);
+        let text = format!("[who.ci]\nnkey = \"{key}\"\nmay = [\"deploy {namespace}\"]\n");
+        let users = users(&text);
+        assert_eq!(users[0].publish, BTreeSet::new());
+        assert_eq!(users[0].subscribe, [INBOXES.to_owned()].into());
     }
 
     #[test]

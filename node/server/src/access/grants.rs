@@ -147,8 +147,8 @@ impl Grant {
                 let is_here = namespace == "*" || namespace == wanted.namespace;
                 let is_named = name.is_none()
                     || name.as_deref() == wanted.name
-                    // The id is known to who sent the message, and cannot be guessed.
-                    || wanted.need == Need::Outcome;
+                    // The path has only the id. The handler checks again once it knows the receiver.
+                    || wanted.need == Need::Outcome && wanted.name.is_none();
                 is_here && is_named && verb.covers(wanted.need)
             }
         }
@@ -204,6 +204,8 @@ mod tests {
         assert!(allows("read shop", Need::Read, "shop", None));
         assert!(allows("send shop/Order", Need::Outcome, "shop", None));
         assert!(!allows("send shop/Order", Need::Outcome, "other", None));
+        assert!(allows("send shop/Order", Need::Outcome, "shop", order));
+        assert!(!allows("read shop/Stock", Need::Outcome, "shop", order));
         assert!(allows("read */*", Need::Read, "any", order));
         assert!(allows("operate shop/Order", Need::Read, "shop", order));
         assert!(!allows("operate shop", Need::Deploy, "shop", None));

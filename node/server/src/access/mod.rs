@@ -11,15 +11,17 @@ mod jwt;
 mod namespaces;
 mod one_or_more;
 mod rules;
+pub mod text_file;
 pub mod tokens;
 mod under_way;
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, PoisonError, RwLock, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use anyhow::Context;
+use tokio::sync::watch;
 
 pub use bus::BusUser;
 pub use grants::{Need, Wanted};
@@ -38,7 +40,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(2);
 #[derive(Debug)]
 pub struct Access {
     path: PathBuf,
-    rules: RwLock<Arc<Rules>>,
+    rules: watch::Sender<Arc<Rules>>,
     is_refused: AtomicBool,
     issued: jwt::Checker,
     /// Requests of namespaces that have a limit.
@@ -52,7 +54,7 @@ impl Access {
     /// It is not there, or has a mistake.
     pub fn open(folder: &Path) -> anyhow::Result<Arc<Access>> {
         let path = folder.join(FILE);
-        let text = std::fs::read_to_string(&path);
+        let text = text_file::read(&path);
         let text = text.with_context(|| {
             format!(
                 "cannot read `{}`: `troupe secrets new {}` makes it",
@@ -63,7 +65,7 @@ impl Access {
         let rules = Rules::read(&text).with_context(|| format!("`{}`", path.display()))?;
         let access = Arc::new(Access {
             path,
-            rules: RwLock::new(Arc::new(rules)),
+            rules: watch::Sender::new(Arc::new(rules)),
             is_refused: AtomicBool::new(false),
             issued: jwt::Checker::default(),
             under_way: UnderWay::default(),
@@ -75,8 +77,13 @@ impl Access {
     /// The rules that hold now.
     #[must_use]
     pub fn rules(&self) -> Arc<Rules> {
-        let rules = self.rules.read().unwrap_or_else(PoisonError::into_inner);
-        Arc::clone(&rules)
+        Arc::clone(&self.rules.borrow())
+    }
+
+    /// Notifies of each later change of the rules.
+    #[must_use]
+    pub fn watch(&self) -> watch::Receiver<Arc<Rules>> {
+        self.rules.subscribe()
     }
 
     /// Whether the file has a mistake, so that the old rules hold.
@@ -101,18 +108,21 @@ impl Access {
     /// The text of a secret that scripts may name: the file of that name in the folder.
     #[must_use]
     pub fn secret(&self, name: &str) -> Option<String> {
-        let text = std::fs::read_to_string(self.path.with_file_name(name));
+        let text = text_file::read(&self.path.with_file_name(name));
         text.ok().map(|text| text.trim().to_owned())
     }
 
-    fn replace(&self, text: &str) {
+    fn replace(&self, text: &Result<String, String>) {
         let path = self.path.display();
-        let read = Rules::read(text);
+        let read = match text {
+            Ok(text) => Rules::read(text),
+            Err(error) => Err(anyhow::anyhow!("cannot read the file: {error}")),
+        };
         self.is_refused.store(read.is_err(), Ordering::Relaxed);
         match read {
             Ok(rules) => {
                 tracing::info!(%path, clients = rules.clients.len(), "access rules have changed");
-                *self.rules.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(rules);
+                self.rules.send_replace(Arc::new(rules));
             }
             Err(error) => {
                 tracing::error!(%path, "access rules are not taken, and the old ones hold: {error:#}");
@@ -122,16 +132,16 @@ impl Access {
 }
 
 /// Takes the file again whenever its text is another.
-async fn look(access: Weak<Access>, mut known: String) {
+async fn look(access: Weak<Access>, text: String) {
+    let mut known = Ok(text);
     loop {
         tokio::time::sleep(LOOK_EVERY).await;
         let Some(access) = access.upgrade() else {
             return;
         };
-        // A file that is being replaced may be missing for a moment.
-        if let Ok(text) = tokio::fs::read_to_string(&access.path).await
-            && text != known
-        {
+        // An unreadable file is reported like an invalid one: it may hold a revocation that is not in force.
+        let text = text_file::read(&access.path).map_err(|error| error.to_string());
+        if text != known {
             access.replace(&text);
             known = text;
         }

@@ -32,6 +32,7 @@ impl Config {
             &mut self.direct_certificate,
             &mut self.direct_key,
             &mut self.direct_authority,
+            &mut self.secrets,
         ];
         for path in files.into_iter().flatten().chain([&mut self.data]) {
             *path = in_home(path)?;

@@ -40,6 +40,15 @@ pub async fn serve_bus(door: &Arc<Door>) -> Result<JoinHandle<()>, BusError> {
 }
 
 async fn answer(door: &Door, message: &BusMessage) {
+    // The bus checks the subject of a request, not its reply subject. A response there would be a message from this node, to
+    // a worker or service for which the client has no right.
+    if let Some(reply) = &message.reply
+        && let Ok(route) = door.groups.subjects().parse(reply.as_str())
+        && !matches!(route, Route::Answer { .. })
+    {
+        tracing::warn!(target: "audit", subject = %message.subject, %reply, "audit: refused, because the reply subject is one of the cluster's own");
+        return;
+    }
     let (status, body) = match admit(door, message).await {
         Ok(answer) => answer,
         Err(error) => {

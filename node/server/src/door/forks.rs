@@ -20,7 +20,7 @@ use transport::{Address, HybridTime, MessageId, Stamp};
 use vm::worker::Phase;
 
 use super::questions::{ServedAt, TakenAt};
-use super::recordings::Part;
+use super::recordings::{MayRead, Part};
 use super::replaying::program_of;
 use super::{Consistency, Door, DoorError, Moment};
 
@@ -30,6 +30,8 @@ const INSTANCES_MAX: usize = 1000;
 const LATER_MAX: u64 = 2000;
 /// How long a sandbox runs at a time.
 const PATIENCE: Duration = Duration::from_secs(10);
+/// How long a fork runs at most, in virtual time: 30 days.
+const FOR_MS_MAX: u64 = 30 * 24 * 3_600_000;
 /// How often more workers may turn out to be needed.
 const ROUNDS_MAX: usize = 100;
 
@@ -57,10 +59,22 @@ struct Cut {
     at: HybridTime,
     /// Of the inputs of that millisecond, whether they were taken until then.
     taken: BTreeMap<MessageId, bool>,
+    /// What is missing from the fork.
+    warnings: BTreeSet<String>,
+}
+
+/// The instance that is forked, and whom its client may read.
+#[derive(Clone, Copy)]
+struct Scope<'a> {
+    root: &'a Address,
+    may_read: MayRead<'a>,
 }
 
 impl Door {
     /// Lets an instance live on from a moment, in a sandbox. The step after which it begins, and what came of it.
+    ///
+    /// Workers that the client may not read are never loaded, because even their replies would reveal their state. They
+    /// are treated like services.
     ///
     /// # Errors
     /// The moment is no longer kept, of this or of a worker that a message reaches; too much happens.
@@ -69,6 +83,7 @@ impl Door {
         address: &Address,
         when: Moment,
         otherwise: Otherwise,
+        may_read: MayRead<'_>,
     ) -> Result<(u64, Forked), DoorError> {
         let shard = self.shard_of(address)?;
         let step = self.step_at(address, when).await?;
@@ -83,49 +98,124 @@ impl Door {
             return Err(DoorError::NotFound(what));
         };
         let at_ms = record.time_ms;
+        let for_ms = otherwise.for_ms.min(FOR_MS_MAX);
         let mut cut = Cut {
             at_ms,
-            until_ms: at_ms.saturating_add(otherwise.for_ms),
+            until_ms: at_ms.saturating_add(for_ms),
+            warnings: BTreeSet::new(),
             at,
             taken: BTreeMap::from([(record.stamp.id, true)]),
         };
-        let mut forking = Forking {
-            at_ms,
-            for_ms: otherwise.for_ms,
-            answers: otherwise.answers.clone(),
-            is_live: otherwise.is_live,
-            ..Forking::default()
-        };
-        let given = otherwise.messages.iter();
-        forking.given = given
-            .map(|message| (plain(address), message.clone()))
-            .collect();
+        if otherwise.for_ms > for_ms {
+            cut.warnings
+                .insert("the fork stops after 30 days".to_owned());
+        }
         let own = self.stand(address, Some(step), &mut cut).await?;
-        let mut own = own.filter(|own| own.worker.is_some()).ok_or_else(|| {
+        let own = own.filter(|own| own.worker.is_some()).ok_or_else(|| {
             DoorError::NotFound(format!(
                 "{address} has ended at step {step}: nothing goes on from there"
             ))
         })?;
-        change(&mut own, &otherwise)?;
-        forking.stood.push(own);
-        let mut reached = self.on_the_way(record.stamp.id, &mut cut).await?;
-        for _ in 0..ROUNDS_MAX {
-            for address in reached {
-                self.join(&mut forking, &address, &mut cut).await?;
+        let mut changed = own.clone();
+        change(&mut changed, &otherwise)?;
+        let mut forking = Forking {
+            at_ms,
+            for_ms,
+            stood: vec![own],
+            ..Forking::default()
+        };
+        let scope = Scope {
+            root: address,
+            may_read,
+        };
+        let on_the_way = self.on_the_way(record.stamp.id, &mut cut).await?;
+        for other in on_the_way.iter().filter(|other| may_read(other)) {
+            self.join(&mut forking, other, &mut cut).await?;
+        }
+        let reproduced = self.reproduce(&forking, scope, &mut cut).await;
+        // Instances that only history reached belong to the comparison too: the change leaves them untouched.
+        let mut forking = reproduced.filter(|_| otherwise.is_live).unwrap_or(forking);
+        forking.stood[0] = changed;
+        let given = otherwise.messages.into_iter();
+        let forking = Forking {
+            given: given.map(|message| (plain(address), message)).collect(),
+            answers: otherwise.answers,
+            is_live: otherwise.is_live,
+            stops_with_history: false,
+            ..forking
+        };
+        let (_, mut forked) = self.expand(forking, scope, &mut cut).await?;
+        forked.warnings.extend(cut.warnings);
+        Ok((step, forked))
+    }
+
+    /// Runs the fork without any change, and warns if that does not reproduce history. A sandbox cannot simulate
+    /// everything, and its own deviations must not pass for effects of a change.
+    async fn reproduce(
+        &self,
+        forking: &Forking,
+        scope: Scope<'_>,
+        cut: &mut Cut,
+    ) -> Option<Forking> {
+        let unchanged = Forking {
+            is_live: true,
+            stops_with_history: true,
+            is_given_up: Arc::default(),
+            ..forking.clone()
+        };
+        match self.expand(unchanged, scope, cut).await {
+            Ok((forking, forked)) => {
+                let diverging = Vec::from_iter(forked.diverging());
+                if !diverging.is_empty() {
+                    cut.warnings.insert(format!(
+                        "even without a change, the fork differs from the history of {}; do not rely on its result",
+                        diverging.join(", ")
+                    ));
+                }
+                Some(Forking {
+                    is_given_up: Arc::default(),
+                    ..forking
+                })
             }
+            Err(error) => {
+                cut.warnings.insert(format!(
+                    "the fork could not be checked against history: {error}"
+                ));
+                None
+            }
+        }
+    }
+
+    /// Runs the fork again and again, until it has all the instances and programs that its messages reach.
+    async fn expand(
+        &self,
+        mut forking: Forking,
+        scope: Scope<'_>,
+        cut: &mut Cut,
+    ) -> Result<(Forking, Forked), DoorError> {
+        for _ in 0..ROUNDS_MAX {
             let place = self.pasts.acquire().await;
             let (back, forked) = run(forking).await?;
             drop(place);
             forking = back;
-            let new = self
-                .learn_names(&mut forking, &forked, (address, cut.at))
-                .await?;
-            reached = unknown(&forking, &forked, address);
+            let new = self.learn_names(&mut forking, &forked, scope, cut).await?;
+            let reached = unknown(&forking, &forked, scope.root);
             if reached.is_empty() && !new {
-                return Ok((step, forked));
+                return Ok((forking, forked));
             }
             if forking.stood.len() > INSTANCES_MAX {
                 break;
+            }
+            for address in reached {
+                if (scope.may_read)(&address) {
+                    self.join(&mut forking, &address, cut).await?;
+                } else {
+                    // One with a name of its own may be a service, which `learn_names` can tell.
+                    if is_made(&address) {
+                        cut.warnings.insert(withheld(&address));
+                    }
+                    forking.outside.insert(plain(&address));
+                }
             }
         }
         Err(RecordingError::Full.into())
@@ -136,12 +226,18 @@ impl Door {
         &self,
         forking: &mut Forking,
         forked: &Forked,
-        (of, at): (&Address, HybridTime),
+        scope: Scope<'_>,
+        cut: &mut Cut,
     ) -> Result<bool, DoorError> {
+        let (of, at) = (scope.root, cut.at);
         let mut is_new = false;
         for (name, now) in self.names(of.namespace()) {
             if forked.names.contains(&name) && !forking.names.contains_key(&name) {
                 let worker = Address::bare(of.namespace().clone(), &name)?;
+                if !(scope.may_read)(&worker) {
+                    cut.warnings.insert(withheld(&worker));
+                    continue;
+                }
                 let served = ServedAt {
                     name: worker.clone(),
                     at,
@@ -234,6 +330,12 @@ impl Door {
             return Ok(None);
         }
         let until = self.step_at(address, Moment::Time(cut.until_ms)).await?;
+        if until > after + LATER_MAX {
+            cut.warnings.insert(format!(
+                "only the first {LATER_MAX} of {} later steps of {address} are used; choose a shorter time",
+                until - after
+            ));
+        }
         let part = Part {
             of: address.clone(),
             first: after + 1,
@@ -293,6 +395,9 @@ impl Door {
         for (at, (number, record)) in steps.iter().enumerate() {
             let begins = program_of(record);
             if begins.is_some_and(|other| other != program) {
+                cut.warnings.insert(format!(
+                    "{of} got another program at step {number}; that step and later ones are not used"
+                ));
                 break;
             }
             // A run that begins because of the message that it takes next was sent with it.
@@ -323,6 +428,13 @@ fn unknown(forking: &Forking, forked: &Forked, of: &Address) -> Vec<Address> {
     let reached =
         reached.filter_map(|to| Address::new(of.namespace().clone(), to.name(), to.key()).ok());
     reached.filter(|address| !is_known(address)).collect()
+}
+
+fn withheld(address: &Address) -> String {
+    let (namespace, name) = (address.namespace(), address.name());
+    format!(
+        "{name} does not run in the fork, which needs \"read {namespace}/{name}\"; only its recorded replies are used"
+    )
 }
 
 /// Whether the key is one that only the runtime makes: nobody begins such an instance by its address.

@@ -15,12 +15,15 @@ use transport::{Address, HybridTime, MessageId, ShardId};
 use vm::Program;
 
 use super::replaying::program_of;
-use super::{Consistency, Door, DoorError, Moment};
+use super::{Consistency, Door, DoorError, Moment, Story};
 
 /// Steps of an instance in a recording at most.
 const STEPS_MAX: u64 = 10_000;
 /// Instances of a recording at most.
 const INSTANCES_MAX: usize = 200;
+
+/// Whether the client of a request may read the worker of an address.
+pub(super) type MayRead<'a> = &'a (dyn Fn(&Address) -> bool + Sync);
 
 /// What is to be recorded.
 #[derive(Clone, Debug, Default)]
@@ -70,13 +73,17 @@ pub(super) struct Ran {
 }
 
 impl Door {
-    /// Records instances.
+    /// Records instances. Children and members of a story that the client may not read are left out.
     ///
     /// # Errors
     /// There is no such instance or moment, its beginning is gone, or what is to be hidden cannot be.
-    pub async fn recording(&self, wanted: Wanted) -> Result<Recording, DoorError> {
+    pub async fn recording(
+        &self,
+        wanted: Wanted,
+        may_read: MayRead<'_>,
+    ) -> Result<Recording, DoorError> {
         let mut gathered = Gathered::default();
-        for part in self.parts(&wanted).await? {
+        for part in self.parts(&wanted, may_read).await? {
             self.gather(&mut gathered, part).await?;
         }
         loop {
@@ -84,7 +91,9 @@ impl Door {
             let known = gathered.histories.len();
             for child in children(&recording, &gathered) {
                 // One that ended long ago is forgotten; what it said is an input then.
-                if let Some(part) = self.whole(&child).await? {
+                if may_read(&child)
+                    && let Some(part) = self.whole(&child).await?
+                {
                     self.gather(&mut gathered, part).await?;
                 }
             }
@@ -98,7 +107,7 @@ impl Door {
     }
 
     /// The steps that are meant.
-    async fn parts(&self, wanted: &Wanted) -> Result<Vec<Part>, DoorError> {
+    async fn parts(&self, wanted: &Wanted, may_read: MayRead<'_>) -> Result<Vec<Part>, DoorError> {
         let mut parts = Vec::new();
         for address in &wanted.instances {
             let Some(mut part) = self.whole(address).await? else {
@@ -114,7 +123,7 @@ impl Door {
             parts.push(part);
         }
         if let Some(id) = wanted.story {
-            parts.extend(self.parts_of_story(id).await?);
+            parts.extend(self.parts_of_story(id, may_read).await?);
         }
         Ok(parts)
     }
@@ -130,8 +139,25 @@ impl Door {
         }))
     }
 
-    async fn parts_of_story(&self, id: MessageId) -> Result<Vec<Part>, DoorError> {
-        let story = self.story(id).await?.ok_or_else(|| {
+    /// The messages of a story whose receivers the client may read. An id alone opens no other namespace.
+    pub(super) async fn readable_story(
+        &self,
+        id: MessageId,
+        may_read: MayRead<'_>,
+    ) -> Result<Option<Story>, DoorError> {
+        let Some(mut story) = self.story(id).await? else {
+            return Ok(None);
+        };
+        story.messages.retain(|known| may_read(&known.record.to));
+        Ok(Some(story).filter(|story| !story.messages.is_empty()))
+    }
+
+    async fn parts_of_story(
+        &self,
+        id: MessageId,
+        may_read: MayRead<'_>,
+    ) -> Result<Vec<Part>, DoorError> {
+        let story = self.readable_story(id, may_read).await?.ok_or_else(|| {
             DoorError::NotFound(format!(
                 "no shard knows a message {id}, or its history is gone"
             ))

@@ -10,6 +10,7 @@ use cluster::record::MessageFate;
 use transport::{Address, HybridTime, MessageId};
 
 use super::questions::TakenAt;
+use super::recordings::MayRead;
 use super::{Consistency, Door, DoorError, Moment, PastStep, Stretch};
 
 /// Instances that are computed for one answer.
@@ -34,10 +35,14 @@ impl Door {
     ///
     /// # Errors
     /// A moment or an instance is not known, or no longer kept.
-    pub async fn together(&self, group: Group) -> Result<Vec<Stood>, DoorError> {
+    pub async fn together(
+        &self,
+        group: Group,
+        may_read: MayRead<'_>,
+    ) -> Result<Vec<Stood>, DoorError> {
         let mut instances = group.instances;
         if let Some(id) = group.story {
-            let took_part = self.taking_part(id).await?;
+            let took_part = self.taking_part(id, may_read).await?;
             instances.extend(took_part);
         }
         let mut seen = BTreeSet::new();
@@ -49,7 +54,7 @@ impl Door {
             );
             return Err(DoorError::BadRequest(what));
         }
-        let at = self.moment(instances.first(), group.when).await?;
+        let at = self.moment(instances.first(), group.when, may_read).await?;
         let mut stood = Vec::with_capacity(instances.len());
         for address in instances {
             let step = self.stood_at(&address, at).await?;
@@ -58,8 +63,12 @@ impl Door {
         Ok(stood)
     }
 
-    async fn taking_part(&self, id: MessageId) -> Result<Vec<Address>, DoorError> {
-        let story = self.story(id).await?;
+    async fn taking_part(
+        &self,
+        id: MessageId,
+        may_read: MayRead<'_>,
+    ) -> Result<Vec<Address>, DoorError> {
+        let story = self.readable_story(id, may_read).await?;
         let story =
             story.ok_or_else(|| DoorError::NotFound(format!("no shard knows a message {id}")))?;
         let messages = story.messages.into_iter();
@@ -73,12 +82,14 @@ impl Door {
         &self,
         first: Option<&Address>,
         when: Option<Moment>,
+        may_read: MayRead<'_>,
     ) -> Result<HybridTime, DoorError> {
         let (address, step) = match (when, first) {
             (None, _) => return Ok(HybridTime::from_packed(u64::MAX)),
             (Some(Moment::Time(at_ms)), _) => return Ok(HybridTime::new(at_ms, u16::MAX)),
             (Some(Moment::Message(id)), _) => {
                 let known = self.message(id).await?;
+                let known = known.filter(|known| may_read(&known.record.to));
                 match known.map(|known| (known.record.to, known.record.fate)) {
                     Some((to, MessageFate::Applied { step, .. })) => (to, step),
                     _ => {

@@ -7,8 +7,8 @@
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, PoisonError, RwLock, Weak};
-use std::time::Duration;
+use std::sync::{Arc, Mutex, PoisonError, RwLock, Weak};
+use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use tokio::io::AsyncWriteExt;
@@ -16,16 +16,20 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
+use tokio_rustls::rustls::server::danger::ClientCertVerifier;
 use tokio_rustls::rustls::{RootCertStore, ServerConfig};
 use tokio_rustls::server::TlsStream;
 
+use crate::access::text_file;
 use crate::certificates;
 use crate::secrets::{self, AUTHORITY, CERTIFICATE, CERTIFICATE_KEY as KEY};
 
 /// How often the files are looked at.
 const LOOK_EVERY: Duration = Duration::from_secs(2);
+/// How long a client's certificate is trusted before it is verified again.
+const VERIFY_EVERY: Duration = Duration::from_secs(1);
 /// How long a client may take to agree on keys.
 const HANDSHAKE: Duration = Duration::from_secs(5);
 /// With this byte each connection begins that is to be encrypted.
@@ -44,9 +48,47 @@ struct Files {
     authority: Option<Vec<u8>>,
 }
 
-/// What a client's certificate names, in the requests of its connection.
-#[derive(Clone, Debug)]
-pub(super) struct Certified(pub(super) Arc<[String]>);
+/// A client's certificate, in the requests of its connection.
+#[derive(Clone)]
+pub(super) struct Certified(Arc<ClientChain>);
+
+struct ClientChain {
+    encryption: Arc<Encryption>,
+    certificate: CertificateDer<'static>,
+    intermediates: Vec<CertificateDer<'static>>,
+    names: Vec<String>,
+    /// When the chain was last found valid.
+    verified: Mutex<Instant>,
+}
+
+impl Certified {
+    /// The names in the certificate. None once it has expired or its authority has been removed: a connection can outlive
+    /// both.
+    pub(super) fn names(&self) -> &[String] {
+        let chain = &*self.0;
+        let mut verified = chain
+            .verified
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        if verified.elapsed() >= VERIFY_EVERY {
+            let verifier = chain
+                .encryption
+                .accepted()
+                .and_then(|accepted| accepted.verifier);
+            let is_valid = verifier.is_some_and(|verifier| {
+                let now = UnixTime::now();
+                verifier
+                    .verify_client_cert(&chain.certificate, &chain.intermediates, now)
+                    .is_ok()
+            });
+            if !is_valid {
+                return &[];
+            }
+            *verified = Instant::now();
+        }
+        &chain.names
+    }
+}
 
 /// How connections are encrypted now.
 pub struct Encryption {
@@ -60,6 +102,8 @@ pub struct Encryption {
 #[derive(Clone)]
 struct Accepted {
     acceptor: TlsAcceptor,
+    /// Verifies certificates of clients, if the folder has an authority.
+    verifier: Option<Arc<dyn ClientCertVerifier>>,
     certificate: Arc<[u8]>,
 }
 
@@ -169,15 +213,24 @@ pub(super) async fn encrypt(
 }
 
 /// What the client's certificate names, where it has shown one.
-pub(super) fn certified(stream: &TlsStream<TcpStream>) -> Option<Certified> {
-    let shown = stream.get_ref().1.peer_certificates()?.first()?;
-    Some(Certified(certificates::names(shown).into()))
+pub(super) fn certified(
+    encryption: Arc<Encryption>,
+    stream: &TlsStream<TcpStream>,
+) -> Option<Certified> {
+    let (certificate, intermediates) = stream.get_ref().1.peer_certificates()?.split_first()?;
+    Some(Certified(Arc::new(ClientChain {
+        encryption,
+        names: certificates::names(certificate),
+        certificate: certificate.clone(),
+        intermediates: intermediates.to_vec(),
+        verified: Mutex::new(Instant::now()),
+    })))
 }
 
 fn read(folder: &Path) -> anyhow::Result<Files> {
     let read = |name: &str| {
         let path = folder.join(name);
-        std::fs::read(&path).with_context(|| format!("cannot read `{}`", path.display()))
+        text_file::read_pem(&path).with_context(|| format!("cannot read `{}`", path.display()))
     };
     let authority = secrets::find(folder, AUTHORITY).map(|_| read(AUTHORITY));
     Ok(Files {
@@ -194,8 +247,8 @@ fn accept(files: &Files) -> anyhow::Result<Accepted> {
     let provider = Arc::new(ring::default_provider());
     let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()?;
-    let builder = match &files.authority {
-        None => builder.with_no_client_auth(),
+    let verifier = match &files.authority {
+        None => None,
         Some(authority) => {
             let mut roots = RootCertStore::empty();
             for root in CertificateDer::pem_slice_iter(authority) {
@@ -205,12 +258,17 @@ fn accept(files: &Files) -> anyhow::Result<Accepted> {
             let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider)
                 .allow_unauthenticated()
                 .build()?;
-            builder.with_client_cert_verifier(verifier)
+            Some(verifier)
         }
+    };
+    let builder = match &verifier {
+        Some(verifier) => builder.with_client_cert_verifier(Arc::clone(verifier)),
+        None => builder.with_no_client_auth(),
     };
     let config = builder.with_single_cert(chain, key)?;
     Ok(Accepted {
         acceptor: TlsAcceptor::from(Arc::new(config)),
+        verifier,
         certificate: files.certificate.as_slice().into(),
     })
 }
@@ -316,9 +374,11 @@ mod tests {
         std::fs::write(folder.path().join(AUTHORITY), own.pem()).unwrap();
         let encryption = Encryption::open(folder.path()).unwrap();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let (seen, connections) = std::sync::mpsc::channel();
         let names = |known: Option<Extension<Certified>>| async move {
-            known.map_or("nobody".to_owned(), |Extension(Certified(names))| {
-                names.join(",")
+            seen.send(known.clone()).unwrap();
+            known.map_or("nobody".to_owned(), |Extension(certified)| {
+                certified.names().join(",")
             })
         };
         let server_task = Server::serve(
@@ -348,6 +408,16 @@ mod tests {
             refused.is_err(),
             "its authority is not that of the folder: {refused:?}"
         );
+        let Extension(open) = connections.recv().unwrap().unwrap();
+        assert_eq!(open.names(), ["prometheus"]);
+        std::fs::write(folder.path().join(AUTHORITY), foreign.pem()).unwrap();
+        let withdrawn = async {
+            while !open.names().is_empty() {
+                tokio::time::sleep(Duration::from_millis(50)).await;
+            }
+        };
+        let in_time = tokio::time::timeout(Duration::from_secs(30), withdrawn).await;
+        in_time.expect("an open connection loses its identity with its authority");
         running.abort().await;
     }
 }

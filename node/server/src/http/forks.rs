@@ -3,26 +3,24 @@
 //! Before it: `fork`. After it: `door::forks`. Guarantees: only what differs is shown, of each sender from its first
 //! difference on. Leaves to others: what happens in a sandbox.
 
-use std::collections::BTreeMap;
-
 use api::{ForkRequest, ForkView, ForkedView, JsonText, SaidView};
 use axum::Json;
 use axum::extract::State;
-use sandbox::recording::{Emitted, Forked, Standing};
+use sandbox::recording::{Comparison, Emitted, Forked, Standing};
+use transport::Address;
 use vm::Data;
 
 use super::Context;
+use super::gate::Caller;
 use super::instances::instance_address;
 use super::request::{Body, Place};
 use crate::door::{DoorError, Otherwise};
-
-/// How long a fork goes on at most: 30 days.
-const FOR_MS_MAX: u64 = 30 * 24 * 3_600_000;
 
 /// `POST …/fork`
 pub(super) async fn make(
     State(context): State<Context>,
     place: Place,
+    caller: Caller,
     body: Body,
 ) -> Result<Json<ForkView>, DoorError> {
     let request: ForkRequest = body.json()?;
@@ -48,17 +46,18 @@ pub(super) async fn make(
             .map(data)
             .collect::<Result<_, _>>()?,
         answers: answers.collect::<Result<_, DoorError>>()?,
-        for_ms: request.for_ms.min(FOR_MS_MAX),
+        for_ms: request.for_ms,
         is_live: request.live || !request.without.is_empty() || !request.replace.is_empty(),
         without: request.without.iter().copied().collect(),
         replaced: replaced.collect::<Result<_, DoorError>>()?,
     };
-    let (step, forked) = door.fork(&address, when, otherwise).await?;
+    let may_read = |owner: &Address| caller.may_read(owner);
+    let (step, forked) = door.fork(&address, when, otherwise, &may_read).await?;
     Ok(Json(view(step, &forked)))
 }
 
 fn view(step: u64, forked: &Forked) -> ForkView {
-    let (same, then, now) = apart(&forked.then.emitted, &forked.now.emitted);
+    let messages = Comparison::new(&forked.then, &forked.now);
     let then_of = |instance: &str| {
         let mut all = forked.then.instances.iter();
         all.find(|standing| standing.instance == instance)
@@ -68,6 +67,9 @@ fn view(step: u64, forked: &Forked) -> ForkView {
         then: then_of(&now.instance).map(states).unwrap_or_default(),
         now: states(now),
         status: now.status.as_str().to_owned(),
+        status_then: then_of(&now.instance).map(|then| then.status.as_str().to_owned()),
+        result: result(now),
+        result_then: then_of(&now.instance).and_then(result),
     });
     let unanswered = forked.questions.iter().map(|question| SaidView {
         at_ms: 0,
@@ -78,12 +80,18 @@ fn view(step: u64, forked: &Forked) -> ForkView {
     });
     ForkView {
         step,
-        same,
-        then,
-        now,
+        same: messages.same,
+        then: messages.then.into_iter().map(said).collect(),
+        now: messages.now.into_iter().map(said).collect(),
+        warnings: forked.warnings.clone(),
         instances: instances.collect(),
         unanswered: unanswered.collect(),
     }
+}
+
+fn result(standing: &Standing) -> Option<JsonText> {
+    let has_result = !matches!(standing.result, Data::Undefined);
+    has_result.then(|| JsonText::of(standing.result.to_json()))
 }
 
 fn states(standing: &Standing) -> Vec<JsonText> {
@@ -91,51 +99,6 @@ fn states(standing: &Standing) -> Vec<JsonText> {
     states
         .map(|(_, value)| JsonText::of(value.to_json()))
         .collect()
-}
-
-/// How many messages are the same, and those of each life from the first difference of their sender on.
-fn apart(then: &[Emitted], now: &[Emitted]) -> (usize, Vec<SaidView>, Vec<SaidView>) {
-    let by_sender = |all: &[Emitted]| {
-        let mut senders: BTreeMap<String, Vec<Emitted>> = BTreeMap::new();
-        for sent in all {
-            senders
-                .entry(sent.from.clone())
-                .or_default()
-                .push(sent.clone());
-        }
-        senders
-    };
-    let (then_by, now_by) = (by_sender(then), by_sender(now));
-    let is_same = |one: &Emitted, other: &Emitted| {
-        is_same_target(&one.to, &other.to)
-            && (one.kind, &one.message) == (other.kind, &other.message)
-    };
-    let common: BTreeMap<&String, usize> = then_by
-        .iter()
-        .map(|(sender, then)| {
-            let now = now_by.get(sender).map_or(&[][..], Vec::as_slice);
-            let pairs = then.iter().zip(now);
-            (
-                sender,
-                pairs.take_while(|(one, other)| is_same(one, other)).count(),
-            )
-        })
-        .collect();
-    let rest = |all: &[Emitted]| {
-        let mut seen: BTreeMap<&str, usize> = BTreeMap::new();
-        let rest = all.iter().filter(|sent| {
-            let seen = seen.entry(&sent.from).or_default();
-            *seen += 1;
-            *seen > common.get(&sent.from).copied().unwrap_or_default()
-        });
-        rest.map(said).collect()
-    };
-    (common.values().sum(), rest(then), rest(now))
-}
-
-/// History knows the name that was written to, the sandbox the instance that this led to.
-fn is_same_target(then: &str, now: &str) -> bool {
-    then == now || !then.contains('/') && now.split('/').next() == Some(then)
 }
 
 fn said(sent: &Emitted) -> SaidView {

@@ -3,25 +3,24 @@
 //! nothing of what exists; each change and each refusal is a line of the log with the target `audit`. Leaves to others:
 //! who may do what (`access`).
 
-use std::sync::Arc;
+mod caller;
+mod session;
+
+use std::sync::{Arc, OnceLock};
 
 use api::{Problem, WhoView};
 use axum::Json;
 use axum::extract::{FromRequestParts, RawPathParams, Request};
-use axum::http::{HeaderMap, HeaderValue, Method, header};
+use axum::http::{HeaderValue, Method, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 
-use super::encryption::Certified;
 use super::problems;
-use crate::access::{Access, Client, Need, Wanted};
-
-/// What stands before a token.
-const BEARER: &str = "Bearer ";
-
-/// Who makes a request; none where everybody may do everything.
-#[derive(Clone, Debug)]
-struct Known(Client);
+use crate::access::{Access, Need, Wanted};
+use crate::door::DoorError;
+pub(super) use caller::Caller;
+use caller::{Credential, Known, refusal};
+use session::{Session, guard_body};
 
 /// Answers a request for which its client has the right. Without rules everybody has every right.
 pub(super) async fn check(need: Need, request: Request, next: Next) -> Response {
@@ -41,14 +40,10 @@ pub(super) async fn check(need: Need, request: Request, next: Next) -> Response 
         namespace: parameter("namespace").unwrap_or("default"),
         name: parameter("name"),
     };
+    let changes = access.watch();
     let rules = access.rules();
-    let client = match token(&parts.headers) {
-        Some(token) => access.who(&rules, token).await,
-        None => {
-            let shown = parts.extensions.get::<Certified>();
-            shown.and_then(|Certified(names)| rules.certified(names).cloned())
-        }
-    };
+    let credential = Credential::of(&parts);
+    let client = credential.client(&access, &rules).await;
     if let Some(problem) = refusal(client.as_ref(), &wanted) {
         let who = client.as_ref().map_or("?", |client| &client.name);
         tracing::warn!(target: "audit", who, method = %parts.method, path = parts.uri.path(), code = problem.code, "audit: refused");
@@ -62,53 +57,65 @@ pub(super) async fn check(need: Need, request: Request, next: Next) -> Response 
     if let Some(None) = counted {
         return busy(wanted.namespace);
     }
-    if let Some(client) = client {
-        if parts.method != Method::GET {
-            tracing::info!(target: "audit", who = client.name.as_str(), method = %parts.method, path = parts.uri.path(), right = %wanted, "audit: allowed");
-        }
-        parts.extensions.insert(Known(client));
+    let Some(client) = client else {
+        return next.run(Request::from_parts(parts, body)).await;
+    };
+    if parts.method != Method::GET {
+        tracing::info!(target: "audit", who = client.name.as_str(), method = %parts.method, path = parts.uri.path(), right = %wanted, "audit: allowed");
     }
-    next.run(Request::from_parts(parts, body)).await
+    let known = Arc::new(Known {
+        client,
+        owner: OnceLock::new(),
+    });
+    parts.extensions.insert(Arc::clone(&known));
+    let session = Session {
+        access: Arc::clone(&access),
+        rules: changes,
+        credential,
+        known,
+        need,
+        namespace: wanted.namespace.to_owned(),
+        name: wanted.name.map(str::to_owned),
+    };
+    run_until_revoked(session, Request::from_parts(parts, body), next).await
+}
+
+/// Runs the handler. Reads, long polls and streams end when the client loses its right. Other changes run to completion,
+/// because half of a deploy is worse than a whole one.
+async fn run_until_revoked(session: Session, request: Request, next: Next) -> Response {
+    let is_read = matches!(session.need, Need::Read | Need::Outcome);
+    let is_long_poll = request.uri().query().is_some_and(|query| {
+        let mut parameters = url::form_urlencoded::parse(query.as_bytes());
+        parameters.any(|(name, value)| name == "wait" && value != "commit")
+    });
+    let mut revoked = Box::pin(session.revoked());
+    tokio::select! {
+        biased;
+        problem = &mut revoked, if is_read || is_long_poll => match is_read {
+            true => refused(&problem),
+            // 401 and 403 mean that nothing was applied, so a client would send the message a second time.
+            false => DoorError::Unavailable {
+                detail: format!("access was revoked while the request was waiting: {}", problem.detail),
+                unknown: true,
+            }
+            .into_response(),
+        },
+        response = next.run(request) => guard_body(response, revoked),
+    }
 }
 
 /// `GET /v1/whoami`
-pub(super) async fn who(request: Request) -> Json<WhoView> {
-    let known = request.extensions().get::<Known>();
-    Json(match known {
-        Some(Known(client)) => WhoView {
-            name: Some(client.name.clone()),
-            may: client.may.clone(),
+pub(super) async fn who(caller: Caller) -> Json<WhoView> {
+    Json(match caller.0 {
+        Some(known) => WhoView {
+            name: Some(known.client.name.clone()),
+            may: known.client.may.clone(),
         },
         None => WhoView {
             name: None,
             may: vec!["admin".to_owned()],
         },
     })
-}
-
-fn token(headers: &HeaderMap) -> Option<&str> {
-    let value = headers.get(header::AUTHORIZATION)?.to_str().ok()?;
-    let is_token = value.get(..BEARER.len())?.eq_ignore_ascii_case(BEARER);
-    is_token.then(|| value[BEARER.len()..].trim())
-}
-
-fn refusal(client: Option<&Client>, wanted: &Wanted<'_>) -> Option<Problem> {
-    let client = match (client, wanted.need) {
-        (_, Need::Nothing) | (Some(_), Need::Name) => return None,
-        (Some(client), _) => client,
-        (None, _) => {
-            let what = "the request has no token that this cluster knows";
-            let problem = Problem::new(401, "E-unknown-client", "who asks is not known", what);
-            let hint = "put your token into a file and name it in TROUPE_TOKEN_FILE, or send `Authorization: Bearer TOKEN`";
-            return Some(problem.with_hint(hint));
-        }
-    };
-    if client.may(wanted) {
-        return None;
-    }
-    let what = format!("{} needs \"{wanted}\"", client.name);
-    let problem = Problem::new(403, "E-not-allowed", "the client may not do this", what);
-    Some(problem.with_hint("an administrator adds the right to `may` in `access.toml`"))
 }
 
 fn busy(namespace: &str) -> Response {

@@ -88,7 +88,7 @@ async fn page(
     let is_wanted =
         |instance: &Instance| status != Some(CANCELLED) || views::status(instance) == CANCELLED;
     let limit = parameters.limit.clamp(1, PAGE_MAX);
-    let (first, mut after) = cursor(&namespace, parameters.cursor.as_deref())?;
+    let (first, mut after) = cursor(&namespace, name.as_ref(), parameters.cursor.as_deref())?;
     let mut found: Vec<(ShardId, Instance)> = Vec::new();
     let door = context.door()?;
     let shards = door.shards().into_iter().filter(|shard| *shard >= first);
@@ -181,9 +181,11 @@ pub(super) async fn count(
     }))
 }
 
-/// The shard and the instance behind which a list goes on.
+/// The shard and the instance behind which a list goes on. In the list of one `worker`, a cursor that names another is
+/// refused: the scan would start there, and return instances that the client may not read.
 pub(super) fn cursor(
     namespace: &Namespace,
+    worker: Option<&Address>,
     cursor: Option<&str>,
 ) -> Result<(ShardId, Option<Address>), DoorError> {
     let Some(cursor) = cursor else {
@@ -195,7 +197,8 @@ pub(super) fn cursor(
             Address::parse(namespace.clone(), address).ok()?,
         ))
     });
-    match parsed {
+    let is_of_list = |after: &Address| worker.is_none_or(|worker| worker.name() == after.name());
+    match parsed.filter(|(_, after)| is_of_list(after)) {
         Some((shard, address)) => Ok((ShardId(shard), Some(address))),
         None => Err(DoorError::BadRequest(format!(
             "`{cursor}` is no cursor of this list"

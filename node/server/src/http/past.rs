@@ -12,6 +12,7 @@ use axum::response::IntoResponse;
 use serde::Deserialize;
 use transport::{Address, IdError, Namespace};
 
+use super::gate::Caller;
 use super::instances::instance_address;
 use super::request::{Body, Parameters, Place};
 use super::{Context, programs, views};
@@ -60,6 +61,7 @@ pub(super) async fn show_with(
 /// `POST /v1/moments`
 pub(super) async fn moment(
     State(context): State<Context>,
+    caller: Caller,
     place: Place,
     body: Body,
 ) -> Result<Json<MomentView>, DoorError> {
@@ -76,7 +78,8 @@ pub(super) async fn moment(
         let what = "name `instances`, or the `story` of a message";
         return Err(DoorError::BadRequest(what.to_owned()));
     }
-    let stood = context.door()?.together(group).await?;
+    let may_read = |owner: &Address| caller.may_read(owner);
+    let stood = context.door()?.together(group, &may_read).await?;
     let stood = stood.into_iter().map(|(address, last)| {
         Ok(StoodView {
             instance: address.to_string(),
@@ -121,6 +124,7 @@ pub(super) async fn verify(
 /// `POST /v1/recordings`: what some instances were given, as a file that `troupe test` plays.
 pub(super) async fn record(
     State(context): State<Context>,
+    caller: Caller,
     place: Place,
     body: Body,
 ) -> Result<impl IntoResponse, DoorError> {
@@ -128,12 +132,13 @@ pub(super) async fn record(
     let namespace = Namespace::new(place.namespace())?;
     let mut instances = named(&namespace, &request.instances)?;
     instances.dedup();
-    recorded(&context, instances, &request).await
+    recorded(&context, &caller, instances, &request).await
 }
 
 /// `POST …/{key}/recording`: the same of one instance and its children.
 pub(super) async fn record_instance(
     State(context): State<Context>,
+    caller: Caller,
     place: Place,
     body: Body,
 ) -> Result<impl IntoResponse, DoorError> {
@@ -144,11 +149,12 @@ pub(super) async fn record_instance(
         return Err(DoorError::BadRequest(what.to_owned()));
     }
     let address = instance_address(&context, &place).await?;
-    recorded(&context, vec![address], &request).await
+    recorded(&context, &caller, vec![address], &request).await
 }
 
 async fn recorded(
     context: &Context,
+    caller: &Caller,
     instances: Vec<Address>,
     request: &RecordRequest,
 ) -> Result<impl IntoResponse + use<>, DoorError> {
@@ -165,7 +171,8 @@ async fn recorded(
         let what = "name `instances`, or the `story` of a message";
         return Err(DoorError::BadRequest(what.to_owned()));
     }
-    let recording = context.door()?.recording(wanted).await?;
+    let may_read = |owner: &Address| caller.may_read(owner);
+    let recording = context.door()?.recording(wanted, &may_read).await?;
     let text = sandbox::recording::write(&recording);
     Ok(([(header::CONTENT_TYPE, "application/json")], text))
 }

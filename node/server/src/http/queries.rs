@@ -28,7 +28,7 @@ pub(super) async fn find(
     let request: QueryRequest = body.json()?;
     let door = context.door()?;
     let name = door.address(place.namespace(), place.get("name"), None)?;
-    let (first, mut after) = cursor(name.namespace(), request.cursor.as_deref())?;
+    let (first, mut after) = cursor(name.namespace(), Some(&name), request.cursor.as_deref())?;
     let expression = expression(&request)?;
     let limit = request.limit.clamp(1, ROWS_MAX);
     let mut page = QueryPage::default();

@@ -124,12 +124,15 @@ async fn serve(stream: TcpStream, (router, encryption): Service, stopped: watch:
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(%error, "cannot send small answers at once");
     }
-    let Some(acceptor) = encryption.and_then(|encryption| encryption.acceptor()) else {
+    let acceptor = encryption
+        .as_ref()
+        .and_then(|encryption| encryption.acceptor());
+    let Some((encryption, acceptor)) = encryption.zip(acceptor) else {
         return answer(stream, router, stopped).await;
     };
     match encryption::encrypt(&acceptor, stream).await {
         Ok(stream) => {
-            let router = match encryption::certified(&stream) {
+            let router = match encryption::certified(encryption, &stream) {
                 Some(certified) => router.layer(Extension(certified)),
                 None => router,
             };

@@ -3,24 +3,42 @@
 use api::{MessageView, Outcome, StoryMessage, StoryView};
 use axum::Json;
 use axum::extract::State;
+use axum::response::{IntoResponse, Response};
 use cluster::record::MessageFate;
 use transport::MessageId;
 
+use super::gate::Caller;
 use super::instances::leader_name;
 use super::request::{Parameters, Place, WaitName, WaitParameter};
-use super::{Context, views};
+use super::{Context, problems, views};
 use crate::door::{DoorError, Known, Replied, Story};
 
 /// `GET /v1/messages/{id}`: with `?wait=` it waits for more than what is known now.
 pub(super) async fn message(
     State(context): State<Context>,
     place: Place,
+    caller: Caller,
     Parameters(wait): Parameters<WaitParameter>,
-) -> Result<Json<MessageView>, DoorError> {
+) -> Result<Response, DoorError> {
     let id = message_id(&place)?;
-    let door = context.door()?;
-    let known = door.message(id).await?;
+    let known = context.door()?.message(id).await?;
     let known = known.filter(|known| is_in(&place, known));
+    // Ids are no secrets: histories show those of other workers' messages as causes.
+    if let Some(known) = &known
+        && let Err(problem) = caller.require_outcome(&known.record.to)
+    {
+        return Ok(problems::response(&problem));
+    }
+    Ok(outcome(&context, id, known, &wait).await?.into_response())
+}
+
+async fn outcome(
+    context: &Context,
+    id: MessageId,
+    known: Option<Known>,
+    wait: &WaitParameter,
+) -> Result<Json<MessageView>, DoorError> {
+    let door = context.door()?;
     let mut reply = None;
     if wait.wait == WaitName::Reply
         && let Some(known) = &known
@@ -50,7 +68,7 @@ pub(super) async fn message(
         }
         Some(_) => "applied",
     };
-    let applied = known.as_ref().map(|known| shown(&context, known));
+    let applied = known.as_ref().map(|known| shown(context, known));
     Ok(Json(MessageView {
         id: id.to_string(),
         status: status.to_owned(),
@@ -86,7 +104,7 @@ pub(super) async fn trace(
     })?;
     let mut messages: Vec<StoryMessage> = Vec::new();
     let mut ranks: Vec<u8> = Vec::new();
-    for known in &story.messages {
+    for known in story.messages.iter().filter(|known| is_in(&place, known)) {
         let (message, rank) = (shown(&context, known), known.rank());
         match messages.iter().position(|known| known.id == message.id) {
             Some(place) if ranks[place] < rank => (messages[place], ranks[place]) = (message, rank),

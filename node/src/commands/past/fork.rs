@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::Context;
-use api::{ForkRequest, ForkView, JsonText, SaidView};
+use api::{ForkRequest, ForkView, ForkedView, JsonText, SaidView};
 
 use super::changes;
 use super::moment::meant;
@@ -33,7 +33,12 @@ pub(in crate::commands) fn run(arguments: &ForkArguments) -> anyhow::Result<()> 
 
 fn request(arguments: &ForkArguments) -> anyhow::Result<ForkRequest> {
     let for_ms = vm::duration_ms(&arguments.lasts);
-    let for_ms = for_ms.with_context(|| format!("`{}` is no time such as 10m", arguments.lasts))?;
+    let for_ms = for_ms.with_context(|| {
+        format!(
+            "invalid duration `{}`; expected a value such as `10m`",
+            arguments.lasts
+        )
+    })?;
     let replace = arguments.replace.iter().map(|text| {
         let (step, message) = parts(text, "STEP=JSON")?;
         let step = step
@@ -96,16 +101,32 @@ fn say(view: &ForkView) {
             ));
         }
     }
-    let rows = view.instances.iter().map(|one| {
-        let changed = changes::between(Some(&one.then), Some(&one.now));
-        let changed = match changed.is_empty() {
-            true => "unchanged".to_owned(),
-            false => changed,
-        };
-        vec![one.instance.clone(), one.status.clone(), changed]
-    });
+    let rows = view
+        .instances
+        .iter()
+        .map(|one| vec![one.instance.clone(), one.status.clone(), changes_of(one)]);
     output::line("");
     output::table(&["instance", "status", "state then → now"], rows);
+    for warning in &view.warnings {
+        eprintln!("warning: {warning}");
+    }
+}
+
+/// How the state, status and result of an instance differ from the real ones.
+fn changes_of(one: &ForkedView) -> String {
+    let mut parts = vec![changes::between(Some(&one.then), Some(&one.now))];
+    let (then, now) = (one.result_then.as_slice(), one.result.as_slice());
+    let result = changes::between(Some(then), Some(now));
+    match &one.status_then {
+        Some(then) if *then != one.status => parts.push(format!("status {then} → {}", one.status)),
+        Some(_) if !result.is_empty() => parts.push(format!("result {result}")),
+        _ => {}
+    }
+    parts.retain(|part| !part.is_empty());
+    match parts.is_empty() {
+        true => "unchanged".to_owned(),
+        false => parts.join(", "),
+    }
 }
 
 fn row(sent: &SaidView) -> Vec<String> {

@@ -33,6 +33,11 @@ pub(in crate::commands) fn run(arguments: &RecordArguments) -> anyhow::Result<()
     let recording = fetch(arguments)?;
     write(&story, &format!("{recording}\n"))?;
     write(&test, &text(arguments, &name))?;
+    for child in missing_children(&recording) {
+        eprintln!(
+            "warning: the child {child} is not recorded, because its history is gone or you may not read it; its messages are played as inputs"
+        );
+    }
     let outcome = try_out(&test);
     match arguments.client.output {
         Output::Json => output::json(&serde_json::json!({
@@ -71,6 +76,17 @@ fn fetch(arguments: &RecordArguments) -> anyhow::Result<JsonText> {
         _ => "/recordings".to_owned(),
     };
     client.post(&path, &request, None)
+}
+
+/// The children that recorded instances spawned, and that the recording does not have.
+fn missing_children(recording: &JsonText) -> Vec<String> {
+    let Ok(recording) = sandbox::recording::read(recording.as_str()) else {
+        return Vec::new();
+    };
+    let is_recorded = |child: &str| recording.instances.iter().any(|one| one.instance == child);
+    let sent = recording.steps.iter().flat_map(|step| &step.sent);
+    let missing = sent.filter(|sent| sent.kind == "spawn" && !is_recorded(&sent.to));
+    missing.map(|sent| sent.to.clone()).collect()
 }
 
 /// What the files are called: as asked for, or by the first instance.

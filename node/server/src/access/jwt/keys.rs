@@ -1,78 +1,143 @@
-//! The keys of issuers: from a file, or asked of the issuer. Before it: a token with the id of a key. After it: the key.
-//! Guarantees: an issuer is asked at most every half minute, however many tokens name unknown keys; its last keys hold while
-//! it is silent. Leaves to others: what a key signs.
+//! The signing keys of token issuers, from a file or fetched from the issuer.
+//!
+//! Fetched keys expire, so a key that the issuer withdraws stops working within a minute. Tokens with unknown key ids cause
+//! at most one fetch every half minute. While an issuer is unreachable, its last keys stay valid.
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
-use jsonwebtoken::jwk::{Jwk, JwkSet};
+use jsonwebtoken::jwk::Jwk;
 use serde::Deserialize;
 use tokio_rustls::rustls::crypto::ring;
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
 
 use super::Issuer;
+use crate::access::text_file;
 
-/// Between two questions to an issuer.
-const ASK_EVERY: Duration = Duration::from_secs(30);
+/// The time between fetches for unknown keys, and after a failed fetch.
+const RETRY_AFTER: Duration = Duration::from_secs(30);
+/// Bounds on how long keys are cached, whatever `Cache-Control` allows.
+const CACHE_MIN: Duration = Duration::from_secs(5);
+const CACHE_MAX: Duration = Duration::from_secs(60);
 /// How long it may take to answer.
 const PATIENCE: Duration = Duration::from_secs(5);
 /// Where an issuer says where its keys are, as OIDC has it.
 const DISCOVERY: &str = "/.well-known/openid-configuration";
 
-/// The keys of all issuers.
+/// The keys of all issuers, by URL.
 #[derive(Debug, Default)]
-pub(super) struct Keys {
-    known: RwLock<BTreeMap<String, Arc<JwkSet>>>,
-    /// When each was last asked. Held while one is asked, so that others wait for the answer.
-    asked: tokio::sync::Mutex<BTreeMap<String, Instant>>,
+pub(super) struct Keys(Mutex<BTreeMap<String, Arc<Remote>>>);
+
+/// The keys of one issuer.
+#[derive(Debug, Default)]
+struct Remote {
+    cache: Mutex<Cache>,
+    /// Held during a fetch, so that concurrent requests share it.
+    fetching: Arc<tokio::sync::Mutex<()>>,
+}
+
+#[derive(Debug, Default)]
+struct Cache {
+    keys: Vec<Jwk>,
+    /// When the last fetch began, whatever its result.
+    fetched_at: Option<Instant>,
+    /// How long after that the next one is due.
+    lifetime: Duration,
+    has_failed: bool,
+}
+
+impl Cache {
+    fn needs_fetch(&self, id: &str, now: Instant) -> bool {
+        let wait = match find(&self.keys, id) {
+            Some(_) => self.lifetime,
+            None => RETRY_AFTER,
+        };
+        self.fetched_at.is_none_or(|at| now >= at + wait)
+    }
 }
 
 impl Keys {
-    /// The key of that id, which is asked of the issuer where it is not known.
-    pub(super) async fn find(&self, folder: &Path, issuer: &Issuer, id: &str) -> Option<Jwk> {
+    /// The key with that id, if the issuer publishes it at the time `now`.
+    pub(super) async fn find(
+        &self,
+        folder: &Path,
+        issuer: &Issuer,
+        id: &str,
+        now: Instant,
+    ) -> Option<Jwk> {
         if let Some(file) = &issuer.keys {
-            return read(&folder.join(file)).ok()?.find(id).cloned();
+            let keys = parse(&text_file::read(&folder.join(file)).ok()?).ok()?;
+            return find(&keys, id).cloned();
         }
-        if let Some(key) = self.known(&issuer.url, id) {
-            return Some(key);
-        }
-        let mut asked = self.asked.lock().await;
-        // Somebody may have asked meanwhile.
-        if let Some(key) = self.known(&issuer.url, id) {
-            return Some(key);
-        }
-        let is_soon = |at: &Instant| at.elapsed() < ASK_EVERY;
-        if asked.get(&issuer.url).is_some_and(is_soon) {
-            return None;
-        }
-        asked.insert(issuer.url.clone(), Instant::now());
-        let url = issuer.url.clone();
-        let answered = tokio::task::spawn_blocking(move || ask(&url)).await;
-        match answered.map_err(anyhow::Error::from).and_then(|keys| keys) {
-            Ok(keys) => {
-                let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
-                known.insert(issuer.url.clone(), Arc::new(keys));
+        let remote = Arc::clone(lock(&self.0).entry(issuer.url.clone()).or_default());
+        let (needs_fetch, can_use_stale) = {
+            let cache = lock(&remote.cache);
+            let is_known = find(&cache.keys, id).is_some();
+            (cache.needs_fetch(id, now), is_known && cache.has_failed)
+        };
+        if needs_fetch {
+            let fetching = Arc::clone(&remote.fetching);
+            // Once an issuer is known to be down, requests do not wait for its timeout again.
+            let guard = match can_use_stale {
+                true => fetching.try_lock_owned().ok(),
+                false => Some(fetching.lock_owned().await),
+            };
+            if guard.is_some() && lock(&remote.cache).needs_fetch(id, now) {
+                let (remote, url) = (Arc::clone(&remote), issuer.url.clone());
+                // The task stores the result even if the request is dropped.
+                let fetched = tokio::task::spawn_blocking(move || {
+                    remote.refresh(&url, now);
+                    drop(guard);
+                });
+                if !can_use_stale {
+                    fetched.await.ok()?;
+                }
             }
-            Err(error) => {
-                tracing::warn!(target: "audit", issuer = issuer.url, "its keys cannot be read: {error:#}");
-            }
         }
-        self.known(&issuer.url, id)
-    }
-
-    fn known(&self, url: &str, id: &str) -> Option<Jwk> {
-        let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
-        known.get(url)?.find(id).cloned()
+        find(&lock(&remote.cache).keys, id).cloned()
     }
 }
 
-/// Keys in a file.
-pub(super) fn read(path: &Path) -> anyhow::Result<JwkSet> {
-    let bytes = std::fs::read(path).with_context(|| format!("cannot read `{}`", path.display()))?;
-    serde_json::from_slice(&bytes).with_context(|| format!("`{}` has no keys", path.display()))
+impl Remote {
+    fn refresh(&self, url: &str, now: Instant) {
+        let fetched = fetch(url);
+        let mut cache = lock(&self.cache);
+        cache.fetched_at = Some(now);
+        cache.has_failed = fetched.is_err();
+        match fetched {
+            Ok((keys, lifetime)) => (cache.keys, cache.lifetime) = (keys, lifetime),
+            Err(error) => {
+                cache.lifetime = RETRY_AFTER;
+                tracing::warn!(target: "audit", issuer = url, "cannot fetch the issuer's keys; the previous ones stay valid: {error:#}");
+            }
+        }
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn find<'a>(keys: &'a [Jwk], id: &str) -> Option<&'a Jwk> {
+    keys.iter()
+        .find(|key| key.common.key_id.as_deref() == Some(id))
+}
+
+/// Parses a key set. Keys of unsupported types are skipped (RFC 7517, section 5): rejecting the set would keep withdrawn
+/// keys valid.
+fn parse(text: &str) -> anyhow::Result<Vec<Jwk>> {
+    #[derive(Deserialize)]
+    struct KeySet {
+        keys: Vec<serde_json::Value>,
+    }
+    let set: KeySet = serde_json::from_str(text).context("it is not a JSON Web Key Set")?;
+    let keys = set.keys.into_iter();
+    Ok(keys
+        .filter_map(|key| serde_json::from_value(key).ok())
+        .collect())
 }
 
 #[derive(Deserialize)]
@@ -80,21 +145,42 @@ struct Discovered {
     jwks_uri: String,
 }
 
-/// Asks an issuer where its keys are, and then for these.
-fn ask(url: &str) -> anyhow::Result<JwkSet> {
+/// Discovers and fetches the keys of an issuer. Also returns how long they may be cached.
+fn fetch(url: &str) -> anyhow::Result<(Vec<Jwk>, Duration)> {
     let agent = agent();
-    let get = |url: &str| -> anyhow::Result<Vec<u8>> {
-        let answer = agent.get(url).call().with_context(|| url.to_owned())?;
-        answer.into_body().read_to_vec().context("the answer broke")
-    };
-    let found = get(&format!("{}{DISCOVERY}", url.trim_end_matches('/')))?;
+    let get = |url: &str| agent.get(url).call().with_context(|| url.to_owned());
+    let mut response = get(&format!("{}{DISCOVERY}", url.trim_end_matches('/')))?;
+    let found = response.body_mut().read_to_vec()?;
     let found: Discovered = serde_json::from_slice(&found).context("it names no `jwks_uri`")?;
     ensure!(
         is_safe(&found.jwks_uri),
         "`{}` is not encrypted",
         found.jwks_uri
     );
-    serde_json::from_slice(&get(&found.jwks_uri)?).context("it has no keys")
+    let mut response = get(&found.jwks_uri)?;
+    let keys = parse(&response.body_mut().read_to_string()?)?;
+    let cache_control = response.headers().get_all("cache-control").iter();
+    let lifetime = lifetime(cache_control.filter_map(|value| value.to_str().ok()));
+    Ok((keys, lifetime))
+}
+
+/// How long the `Cache-Control` headers of a response allow it to be used, within our bounds.
+pub(super) fn lifetime<'a>(headers: impl Iterator<Item = &'a str>) -> Duration {
+    let seconds =
+        headers
+            .flat_map(|value| value.split(','))
+            .filter_map(
+                |directive| match directive.trim().to_ascii_lowercase().as_str() {
+                    "no-cache" | "no-store" => Some(0),
+                    other => other
+                        .strip_prefix("max-age=")?
+                        .trim_matches('"')
+                        .parse()
+                        .ok(),
+                },
+            );
+    let allowed = seconds.min().map_or(CACHE_MAX, Duration::from_secs);
+    allowed.clamp(CACHE_MIN, CACHE_MAX)
 }
 
 /// Whether nobody on the way can change what is answered.

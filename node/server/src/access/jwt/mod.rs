@@ -8,6 +8,7 @@ mod signatures;
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::time::Instant;
 
 use anyhow::ensure;
 use jsonwebtoken::{DecodingKey, Validation, dangerous, decode, decode_header};
@@ -59,7 +60,10 @@ impl Checker {
         let said: Claims = dangerous::insecure_decode_claims(token).ok()?;
         let issuer = said.get("iss")?.as_str()?;
         let issuer = issuers.iter().find(|known| known.url == issuer)?;
-        let key = self.0.find(folder, issuer, &header.kid?).await?;
+        let key = self
+            .0
+            .find(folder, issuer, &header.kid?, Instant::now())
+            .await?;
         if !signatures::ALGORITHMS.contains(&header.alg) {
             return None;
         }

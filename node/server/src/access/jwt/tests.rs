@@ -1,7 +1,8 @@
 //! Tokens as issuers make them, signed with keys of the test.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use axum::routing::get;
 use axum::{Json, Router};
@@ -153,4 +154,58 @@ async fn an_issuer_is_asked_for_its_keys_once_however_many_tokens_name_unknown_o
         keys: None,
     };
     assert!(elsewhere.check().is_err(), "others could change its keys");
+}
+
+#[tokio::test]
+async fn a_withdrawn_key_expires_from_the_cache_and_an_outage_keeps_the_last_keys() {
+    let (first, second) = (
+        Signer::edwards().published("1"),
+        Signer::curve().published("2"),
+    );
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    let published = Arc::new(Mutex::new(json!({ "keys": [first, second] })));
+    let served = Arc::clone(&published);
+    let found = json!({ "jwks_uri": format!("{url}/keys") });
+    let keys = move || async move {
+        let keys = served.lock().unwrap().clone();
+        ([("cache-control", "public, max-age=10")], Json(keys))
+    };
+    let router = Router::new()
+        .route(
+            "/.well-known/openid-configuration",
+            get(move || async { Json(found) }),
+        )
+        .route("/keys", get(keys));
+    tokio::spawn(async move { axum::serve(listener, router).await });
+    let (issuer, keys) = (Issuer { url, keys: None }, keys::Keys::default());
+    let start = Instant::now();
+    let has = async |id: &str, after_seconds: u64| {
+        let now = start + Duration::from_secs(after_seconds);
+        keys.find(Path::new("/"), &issuer, id, now).await.is_some()
+    };
+    assert!(has("1", 0).await);
+    *published.lock().unwrap() = json!({ "keys": [{ "kid": "3", "kty": 7 }, second] });
+    assert!(has("1", 9).await, "it is still cached");
+    assert!(!has("1", 10).await, "the first use after expiry is refused");
+    assert!(has("2", 10).await);
+    *published.lock().unwrap() = json!("maintenance");
+    assert!(has("2", 100).await && has("2", 200).await);
+    assert!(!has("1", 200).await);
+}
+
+#[test]
+fn keys_are_cached_as_the_issuer_allows_within_bounds() {
+    for (header, seconds) in [
+        ("", 60),
+        ("Max-Age=20, must-revalidate", 20),
+        ("max-age=86400", 60),
+        ("max-age=600, no-cache", 5),
+    ] {
+        assert_eq!(
+            keys::lifetime([header].into_iter()).as_secs(),
+            seconds,
+            "{header}"
+        );
+    }
 }

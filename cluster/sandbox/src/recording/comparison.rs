@@ -1,0 +1,92 @@
+//! Compares what a fork did with what the instances really did.
+//!
+//! Messages are compared per sender, because the order between senders is not recorded.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::standing::{Emitted, Played, Standing};
+use crate::Status;
+
+/// The messages of two runs, split at each sender's first difference.
+#[derive(Debug)]
+pub struct Comparison<'a> {
+    /// How many messages are equal in both.
+    pub same: usize,
+    /// The rest of the real messages.
+    pub then: Vec<&'a Emitted>,
+    /// The rest of the fork's messages.
+    pub now: Vec<&'a Emitted>,
+}
+
+impl<'a> Comparison<'a> {
+    /// Compares the messages.
+    #[must_use]
+    pub fn new(then: &'a Played, now: &'a Played) -> Comparison<'a> {
+        let now_by_sender = by_sender(now);
+        let common: BTreeMap<&str, usize> = by_sender(then)
+            .into_iter()
+            .map(|(sender, then)| {
+                let pairs = then
+                    .into_iter()
+                    .zip(now_by_sender.get(sender).into_iter().flatten());
+                (
+                    sender,
+                    pairs.take_while(|(then, now)| is_same(then, now)).count(),
+                )
+            })
+            .collect();
+        let rest = |played: &'a Played| {
+            let mut seen: BTreeMap<&str, usize> = BTreeMap::new();
+            let rest = played.emitted.iter().filter(|sent| {
+                let seen = seen.entry(&sent.from).or_default();
+                *seen += 1;
+                *seen > common.get(sent.from.as_str()).copied().unwrap_or_default()
+            });
+            rest.collect()
+        };
+        Comparison {
+            same: common.values().sum(),
+            then: rest(then),
+            now: rest(now),
+        }
+    }
+}
+
+/// The recorded instances whose messages, state or status differ.
+pub(super) fn diverging(then: &Played, now: &Played) -> BTreeSet<String> {
+    let messages = Comparison::new(then, now);
+    let senders = messages.then.iter().chain(&messages.now);
+    let senders: BTreeSet<&str> = senders.map(|sent| sent.from.as_str()).collect();
+    let diverging = then.instances.iter().filter(|then| {
+        let now = now
+            .instances
+            .iter()
+            .find(|now| now.instance == then.instance);
+        senders.contains(then.instance.as_str()) || !now.is_some_and(|now| ends_alike(then, now))
+    });
+    diverging.map(|then| then.instance.clone()).collect()
+}
+
+fn ends_alike(then: &Standing, now: &Standing) -> bool {
+    match then.status {
+        Status::Waiting => now.status == Status::Waiting && then.states == now.states,
+        // History does not distinguish the ways in which a run is ended from outside.
+        Status::Killed | Status::Cancelled => now.status != Status::Waiting,
+        Status::Completed => now.status == Status::Completed && then.result == now.result,
+        Status::Failed => now.status != Status::Waiting && now.status != Status::Completed,
+    }
+}
+
+fn by_sender(played: &Played) -> BTreeMap<&str, Vec<&Emitted>> {
+    let mut senders: BTreeMap<&str, Vec<&Emitted>> = BTreeMap::new();
+    for sent in &played.emitted {
+        senders.entry(&sent.from).or_default().push(sent);
+    }
+    senders
+}
+
+/// History has the name that a message was sent to, and the sandbox has the instance that it reached.
+fn is_same(then: &Emitted, now: &Emitted) -> bool {
+    let is_routed = !then.to.contains('/') && now.to.split('/').next() == Some(&then.to);
+    (then.to == now.to || is_routed) && (then.kind, &then.message) == (now.kind, &now.message)
+}

@@ -1,0 +1,128 @@
+//! Who makes a request, and what they may see.
+//!
+//! A route is authorized by its path. A handler that returns data of workers which the path does not name must also ask
+//! [`Caller`] about each owner of that data.
+
+use std::sync::{Arc, OnceLock};
+
+use api::Problem;
+use axum::extract::FromRequestParts;
+use axum::http::header;
+use axum::http::request::Parts;
+use axum::response::Response;
+use transport::Address;
+
+use crate::access::{Access, Client, Need, Rules, Wanted};
+use crate::http::encryption::Certified;
+use crate::http::{Context, problems};
+
+/// What stands before a token.
+const BEARER: &str = "Bearer ";
+
+/// How a request identifies its client.
+pub(super) enum Credential {
+    Token(String),
+    Certificate(Certified),
+    None,
+}
+
+impl Credential {
+    pub(super) fn of(parts: &Parts) -> Credential {
+        let token = || {
+            let value = parts.headers.get(header::AUTHORIZATION)?.to_str().ok()?;
+            let is_token = value.get(..BEARER.len())?.eq_ignore_ascii_case(BEARER);
+            is_token.then(|| Credential::Token(value[BEARER.len()..].trim().to_owned()))
+        };
+        let certificate = || parts.extensions.get().cloned().map(Credential::Certificate);
+        token().or_else(certificate).unwrap_or(Credential::None)
+    }
+
+    /// The client that it identifies now.
+    pub(super) async fn client(&self, access: &Access, rules: &Rules) -> Option<Client> {
+        match self {
+            Credential::Token(token) => access.who(rules, token).await,
+            Credential::Certificate(certified) => rules.certified(certified.names()).cloned(),
+            Credential::None => None,
+        }
+    }
+}
+
+/// The client of an admitted request.
+#[derive(Debug)]
+pub(super) struct Known {
+    pub(super) client: Client,
+    /// The worker that the request turned out to be about, if its path names none.
+    pub(super) owner: OnceLock<String>,
+}
+
+/// The client of a request; none if the node has no rules.
+pub(in crate::http) struct Caller(pub(super) Option<Arc<Known>>);
+
+impl FromRequestParts<Context> for Caller {
+    type Rejection = Response;
+
+    async fn from_request_parts(parts: &mut Parts, context: &Context) -> Result<Caller, Response> {
+        match parts.extensions.get().cloned() {
+            None if context.access.is_some() => Err(problems::response(&unknown_client())),
+            known => Ok(Caller(known)),
+        }
+    }
+}
+
+impl Caller {
+    /// Whether the caller may read the worker of an address.
+    pub(in crate::http) fn may_read(&self, owner: &Address) -> bool {
+        self.may(Need::Read, owner)
+    }
+
+    /// Authorizes access to the outcome of a message by its receiver, for as long as the request is open.
+    ///
+    /// # Errors
+    /// The caller may neither send to the receiver nor read it. The problem does not name the receiver.
+    pub(in crate::http) fn require_outcome(&self, receiver: &Address) -> Result<(), Box<Problem>> {
+        let Some(known) = &self.0 else {
+            return Ok(());
+        };
+        if self.may(Need::Outcome, receiver) {
+            known.owner.get_or_init(|| receiver.name().to_owned());
+            return Ok(());
+        }
+        let who = known.client.name.as_str();
+        tracing::warn!(target: "audit", who, %receiver, code = "E-not-allowed", "audit: refused");
+        let detail = format!("{who} needs \"send\" or \"read\" for the receiver of this message");
+        Err(Box::new(not_allowed(detail)))
+    }
+
+    fn may(&self, need: Need, owner: &Address) -> bool {
+        let wanted = Wanted {
+            need,
+            namespace: owner.namespace().as_str(),
+            name: Some(owner.name()),
+        };
+        let known = self.0.as_ref();
+        known.is_none_or(|known| known.client.may(&wanted))
+    }
+}
+
+/// Why a client may not do what it wants; none if it may.
+pub(super) fn refusal(client: Option<&Client>, wanted: &Wanted<'_>) -> Option<Problem> {
+    match (client, wanted.need) {
+        (_, Need::Nothing) | (Some(_), Need::Name) => None,
+        (None, _) => Some(unknown_client()),
+        (Some(client), _) if client.may(wanted) => None,
+        (Some(client), _) => Some(not_allowed(format!("{} needs \"{wanted}\"", client.name))),
+    }
+}
+
+fn unknown_client() -> Problem {
+    let what = "the request has no token that this cluster knows";
+    let problem = Problem::new(401, "E-unknown-client", "who asks is not known", what);
+    problem.with_hint(
+        "put your token into a file and name it in TROUPE_TOKEN_FILE, or send `Authorization: Bearer TOKEN`",
+    )
+}
+
+fn not_allowed(detail: String) -> Problem {
+    let problem = Problem::new(403, "E-not-allowed", "the client may not do this", detail);
+    problem.with_hint("an administrator adds the right to `may` in `access.toml`")
+}
