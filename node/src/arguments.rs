@@ -221,6 +221,15 @@ fn label(text: &str) -> Result<(String, String), String> {
 /// The address of a node as people type and paste it; `HOST:PORT` is meant as it is.
 pub(crate) fn url(text: &str) -> Result<String, String> {
     let text = text.trim();
+    if text.is_empty() {
+        return Err("it is empty: give --url a value, or set or unset TROUPE_URL".to_owned());
+    }
+    if let Some(stray) = text
+        .chars()
+        .find(|one| one.is_whitespace() || "\"'".contains(*one))
+    {
+        return Err(format!("a URL cannot contain {stray:?}"));
+    }
     match text.split_once("://") {
         Some((scheme, rest)) if scheme.eq_ignore_ascii_case("http") => Ok(format!("http://{rest}")),
         Some((scheme, rest)) if scheme.eq_ignore_ascii_case("https") => {

@@ -104,6 +104,7 @@ codes! {
     HANDLE_SHORTHAND = "W0001" "a name that ends in `Handle` stands for a message";
     UPDATER_SHORTHAND = "W0002" "an updater of two steps is applied to a message";
     COMMAND_UNUSED = "W0003" "a command is made and never used";
+    FIXED_ZONE = "W0004" "a time zone abbreviation without daylight saving time";
     UNREACHABLE = "W0010" "a command that is never reached";
     ENDLESS_TURN = "W0011" "a loop that never waits";
     NEVER_TAKEN = "W0012" "a message that nobody takes";

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use vm::codes;
+use vm::data::spellings;
 use vm::data::value::Value;
 use vm::data::{Data, FunctionIndex, PropertyTable};
 use vm::machine::Machine;
@@ -50,7 +51,11 @@ pub(super) fn name_workers<'p>(
 ) -> Result<(), Box<Diagnostic>> {
     let mut tables = stage.tables.borrow_mut();
     let entry = stage.sources.iter().next();
-    let stem = entry.map_or_else(String::new, |entry| entry.stem().to_owned());
+    let stem = entry.map_or("", |entry| entry.stem());
+    // macOS stores the `é` of a file name as `e` and a combining accent, which is not a letter.
+    let mut spellings = [stem.to_owned()].into_iter().chain(spellings(stem));
+    let valid = spellings.find(|name| check_name(name, Span::default()).is_ok());
+    let stem = valid.unwrap_or_else(|| stem.to_owned());
     for (export, value) in module.exports.iter().zip(exports) {
         let Value::Host(found) = value else { continue };
         if Kind::of(*found) != Some(Kind::Worker) {
