@@ -3,6 +3,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use server::access::text_file;
+use server::config::in_home;
 use tokio_rustls::rustls::crypto::ring;
 use ureq::tls::{Certificate, PemItem, RootCerts, TlsConfig, parse_pem};
 
@@ -19,7 +21,8 @@ impl Authority {
     /// # Errors
     /// It cannot be read, or has no certificate.
     pub fn read(path: &str) -> Result<Authority, String> {
-        let pem = std::fs::read(Path::new(path)).map_err(|error| error.to_string())?;
+        let path = in_home(Path::new(path)).map_err(|error| error.to_string())?;
+        let pem = text_file::read_pem(&path).map_err(|error| error.to_string())?;
         let items = parse_pem(&pem).filter_map(Result::ok);
         let certificates = items.filter_map(|item| match item {
             PemItem::Certificate(certificate) => Some(certificate),

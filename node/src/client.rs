@@ -2,12 +2,15 @@
 //! Comes after `commands`, before a node's `http`; uses nothing that any other client could not.
 
 use std::io::{BufRead, BufReader, Read};
+use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context, anyhow};
+use anyhow::{Context, anyhow, bail, ensure};
 use api::Problem;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use server::access::text_file;
+use server::config::in_home;
 use ureq::http::HeaderValue;
 
 use crate::arguments::ClientArguments;
@@ -34,19 +37,32 @@ fn with_token(
     next: ureq::middleware::MiddlewareNext<'_>,
 ) -> Result<ureq::http::Response<ureq::Body>, ureq::Error> {
     if let Some(path) = std::env::var_os(TOKEN_FILE).filter(|path| !path.is_empty()) {
-        let token = std::fs::read_to_string(&path).map_err(|error| {
+        let mut value = bearer(Path::new(&path)).map_err(|why| {
             let path = path.to_string_lossy();
-            let what = format!("{TOKEN_FILE} names `{path}`, which cannot be read: {error}");
-            ureq::Error::Other(what.into())
-        })?;
-        let value = format!("Bearer {}", token.trim());
-        let mut value = HeaderValue::try_from(value).map_err(|_| {
-            ureq::Error::Other(format!("{TOKEN_FILE}: the file holds no token").into())
+            ureq::Error::Other(format!("{TOKEN_FILE} names `{path}`, which {why}").into())
         })?;
         value.set_sensitive(true);
         request.headers_mut().insert("authorization", value);
     }
     next.handle(request)
+}
+
+/// The `Authorization` header for the token in a file. The error never quotes the file's content.
+fn bearer(path: &Path) -> Result<HeaderValue, String> {
+    let unreadable = |error: &dyn std::fmt::Display| format!("cannot be read: {error}");
+    let path = in_home(path).map_err(|error| unreadable(&error))?;
+    let text = text_file::read(&path).map_err(|error| unreadable(&error))?;
+    let token = text.trim();
+    if token.is_empty() {
+        return Err("is empty".to_owned());
+    }
+    let is_token = |byte: u8| byte.is_ascii_graphic() && !matches!(byte, b'"' | b'\'');
+    let value = HeaderValue::try_from(format!("Bearer {token}")).ok();
+    value
+        .filter(|_| token.bytes().all(is_token))
+        .ok_or_else(|| {
+            "must contain only the token, without quotes, spaces or further lines".to_owned()
+        })
 }
 
 /// One event of a live stream.
@@ -93,7 +109,7 @@ impl Client {
     /// # Errors
     /// The node cannot be reached, or it answers with a problem.
     pub fn get<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
-        let sent = self.agent.get(self.address(path)).call();
+        let sent = self.agent.get(self.address(path)?).call();
         self.read(sent)
     }
 
@@ -120,7 +136,7 @@ impl Client {
         body: &B,
         idempotency_key: Option<&str>,
     ) -> anyhow::Result<T> {
-        let mut request = self.agent.post(self.address(path));
+        let mut request = self.agent.post(self.address(path)?);
         if let Some(key) = idempotency_key {
             request = request.header("Idempotency-Key", key);
         }
@@ -132,7 +148,7 @@ impl Client {
     /// # Errors
     /// As for [`Client::get`].
     pub fn delete<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
-        let sent = self.agent.delete(self.address(path)).call();
+        let sent = self.agent.delete(self.address(path)?).call();
         self.read(sent)
     }
 
@@ -148,7 +164,7 @@ impl Client {
     ) -> anyhow::Result<()> {
         let mut request = self
             .agent
-            .get(self.address(path))
+            .get(self.address(path)?)
             .header("Accept", "text/event-stream");
         if let Some(after) = after {
             request = request.header("Last-Event-ID", after);
@@ -183,7 +199,7 @@ impl Client {
     /// # Errors
     /// As for [`Client::get`].
     pub fn download(&self, path: &str) -> anyhow::Result<impl Read + use<>> {
-        let sent = self.agent.post(self.address(path)).send_empty();
+        let sent = self.agent.post(self.address(path)?).send_empty();
         let mut response = sent.map_err(|error| self.unreachable(&error))?;
         if !response.status().is_success() {
             return Err(problem(&mut response));
@@ -191,13 +207,21 @@ impl Client {
         Ok(response.into_body().into_reader())
     }
 
-    fn address(&self, path: &str) -> String {
+    fn address(&self, path: &str) -> anyhow::Result<String> {
+        check_segments(path)?;
         let is_of_cluster = path.starts_with("/cluster") || path == "/whoami";
         if self.namespace == "default" || is_of_cluster {
-            format!("{}/v1{path}", self.url)
-        } else {
-            format!("{}/v1/ns/{}{path}", self.url, segment(&self.namespace))
+            return Ok(format!("{}/v1{path}", self.url));
         }
+        ensure!(
+            !self.namespace.is_empty(),
+            "the namespace is empty: give --namespace a value, or set or unset TROUPE_NAMESPACE"
+        );
+        Ok(format!(
+            "{}/v1/ns/{}{path}",
+            self.url,
+            segment(&self.namespace)
+        ))
     }
 
     fn read<T: DeserializeOwned>(
@@ -233,6 +257,21 @@ impl Client {
              --url or TROUPE_URL names another",
             self.url
         )
+    }
+}
+
+/// Refuses a path with an empty segment, which the node could only report as an unknown path. It comes from an empty
+/// argument, such as `Order/$ID` with an unset variable.
+fn check_segments(path: &str) -> anyhow::Result<()> {
+    let path = path.split('?').next().unwrap_or_default();
+    let segments: Vec<&str> = path.split('/').skip(1).collect();
+    match segments[..] {
+        ["workers", "", ..] => bail!("the worker name is empty: write NAME or NAME/KEY"),
+        ["workers", _, "instances", "", ..] | ["workers", _, "", ..] => {
+            bail!("the key after the `/` is empty: write NAME/KEY, or NAME alone")
+        }
+        _ if segments.contains(&"") => bail!("a name or id is empty in `{path}`"),
+        _ => Ok(()),
     }
 }
 
@@ -281,6 +320,36 @@ pub fn instance_path(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_token_file_is_read_as_editors_save_it_or_its_fault_is_named() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let read = |bytes: &[u8]| {
+            std::fs::write(file.path(), bytes).unwrap();
+            bearer(file.path())
+        };
+        for saved in [
+            &b"abc\n"[..],
+            b"\xef\xbb\xbfabc\r\n",
+            b"\xff\xfea\0b\0c\0\r\0\n\0",
+        ] {
+            assert_eq!(read(saved).unwrap(), "Bearer abc");
+        }
+        assert_eq!(read(b"\r\n").unwrap_err(), "is empty");
+        for saved in [&b"\"abc\""[..], b"Bearer abc", b"abc\ndef"] {
+            assert!(read(saved).unwrap_err().contains("only the token"));
+        }
+    }
+
+    #[test]
+    fn an_empty_name_or_key_is_named() {
+        let why = |path: &str| check_segments(path).unwrap_err().to_string();
+        assert!(why(&instance_path("Order/")).contains("key"));
+        assert!(why(&format!("{}/history", instance_path("Order/"))).contains("key"));
+        assert!(why(&instance_path("/1")).contains("worker name"));
+        assert!(why("/messages//trace").contains("empty"));
+        check_segments(&format!("{}?cursor=0:a//", instance_path("Order//"))).unwrap();
+    }
 
     #[test]
     fn segments_are_percent_encoded() {

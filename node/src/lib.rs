@@ -8,6 +8,7 @@ pub mod calendar;
 pub mod client;
 pub mod commands;
 pub mod demo;
+pub mod environment;
 pub mod output;
 mod script_errors;
 pub mod testing;

@@ -11,5 +11,9 @@ use node::arguments::Arguments;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
+    for (name, value) in node::environment::corrections(std::env::vars_os()) {
+        // SAFETY: no other thread exists yet, so nothing reads the environment concurrently.
+        unsafe { std::env::set_var(name, value) };
+    }
     node::commands::run(&Arguments::parse())
 }

@@ -171,7 +171,13 @@ fn place(file: &Path) -> anyhow::Result<PathBuf> {
         Some(guess) => format!("cannot read `{}`: did you mean `{guess}`?", file.display()),
         None => format!("cannot read `{}`", file.display()),
     };
-    std::fs::metadata(file).with_context(unread)?;
+    if std::fs::metadata(file).with_context(unread)?.is_dir() {
+        let (folder, scripts) = (file.display(), file.join("*.js"));
+        bail!(
+            "`{folder}` is a folder: name the scripts in it, such as `{}`",
+            scripts.display()
+        );
+    }
     let folder = file
         .parent()
         .filter(|folder| !folder.as_os_str().is_empty());
@@ -268,5 +274,7 @@ mod tests {
         let (_, names) = Folder::of(&paths).unwrap();
         assert_eq!(names, ["a/x.js", "b/x.js"]);
         assert!(Folder::of(&[outer.path().join("c.js")]).is_err());
+        let error = Folder::of(&[outer.path().join("a")]).err().unwrap();
+        assert!(error.to_string().contains("is a folder"), "{error}");
     }
 }

@@ -124,15 +124,15 @@ impl Bundle {
     pub(super) fn globals(&self) -> BTreeMap<String, Vec<(usize, String)>> {
         let mut globals: BTreeMap<String, Vec<(usize, String)>> = BTreeMap::new();
         for (at, script) in self.scripts.iter().enumerate() {
-            let entries = || {
-                self.scripts[..at]
-                    .iter()
-                    .filter(|entry| entry.has(&script.path))
+            // Files that import each other are each other's entry; the first one counts.
+            let is_entry = |(other, entry): &(usize, &TestScript)| {
+                entry.has(&script.path) && (*other < at || !script.has(&entry.path))
             };
+            let entries = || self.scripts.iter().enumerate().filter(is_entry);
             let workers = script.script.program().workers();
             for worker in workers.filter(|worker| worker.exported) {
                 let name = &worker.name;
-                if entries().any(|entry| entry.exports(name)) {
+                if entries().any(|(_, entry)| entry.exports(name)) {
                     continue;
                 }
                 if worker.options.reactive {
@@ -398,9 +398,17 @@ fn resolve(from: &Path, import: &Import) -> Result<PathBuf, Box<Diagnostic>> {
 fn json_module(source: &Source) -> Result<Plain, Vec<Diagnostic>> {
     if let Err(error) = serde_json::from_str::<serde::de::IgnoredAny>(&source.text) {
         let message = format!("this is not JSON: {error}");
+        let lines = source.text.split_inclusive('\n');
+        let before: usize = lines
+            .take(error.line().saturating_sub(1))
+            .map(str::len)
+            .sum();
+        let offset = before + error.column().saturating_sub(1);
+        let offset = (0..=offset).rfind(|at| source.text.is_char_boundary(*at));
+        let offset = offset.unwrap_or_default() as u32;
         return Err(vec![Diagnostic::error(
             codes::SYNTAX,
-            Span::default(),
+            Span::new(offset, offset),
             message,
         )]);
     }

@@ -161,7 +161,15 @@ impl Modules {
         let mut text =
             "import { reactiveFunction, workerClass } from \"troupe:worker\";\n".to_owned();
         let exports = &self.bundle.modules[name].plain.exports;
-        let default = program.source().stem();
+        // The compiler composes the accents of a file name.
+        let stem = program.source().stem();
+        let spellings = vm::data::spellings(stem);
+        let mut names = [stem]
+            .into_iter()
+            .chain(spellings.iter().map(String::as_str));
+        let default = names
+            .find(|name| exported_worker(name).is_some())
+            .unwrap_or(stem);
         let mut others = false;
         for export in exports {
             let worker = if export == "default" { default } else { export };

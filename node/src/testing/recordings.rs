@@ -93,13 +93,25 @@ fn programs(
         let exported = globals.get(worker).into_iter().flatten();
         let exported = exported.filter(|(_, name)| name == worker);
         let mut found: Vec<usize> = exported.map(|(at, _)| *at).collect();
-        if found.is_empty() {
+        let is_child = found.is_empty();
+        if is_child {
             // A child that others cannot name.
             let all = 0..bundle.scripts.len();
-            found.extend(
-                all.filter(|at| script(*at).worker(worker).is_some())
-                    .take(1),
-            );
+            found.extend(all.filter(|at| script(*at).worker(worker).is_some()));
+        }
+        // Of several scripts with that worker, the one that was deployed is meant.
+        let deployed = recording
+            .scripts
+            .iter()
+            .find(|one| one.runs.contains(&step.run));
+        let entry = deployed.and_then(|one| one.files.first());
+        let is_deployed =
+            |at: &usize| entry.is_some_and(|entry| entry.stem() == script(*at).source().stem());
+        if found.iter().any(is_deployed) {
+            found.retain(is_deployed);
+        }
+        if is_child {
+            found.truncate(1);
         }
         match found.as_slice() {
             [] => {}

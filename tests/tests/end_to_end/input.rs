@@ -281,3 +281,59 @@ fn a_deploy_says_what_it_replaces_and_what_goes_on() {
             .contains("lost")
     );
 }
+
+#[test]
+fn mistakes_in_files_and_options_are_named_with_their_cause() {
+    let worker = |options: &str| format!("export default act(() => noop(), {{ {options} }});");
+    let (zone, subject) = (
+        worker("schedule: '0\u{a0}6 * * *'"),
+        worker("subscribe: 'orders.f\u{fc}r'"),
+    );
+    let folder = folder(&[
+        ("zone.js", zone.as_bytes()),
+        ("subject.js", subject.as_bytes()),
+        ("data/orders.json", b"{\n  \"a\": 1,\n}"),
+        ("data/data.test.js", b"import orders from './orders.json';"),
+    ]);
+    let path = |name: &str| folder.path().join(name).display().to_string();
+    for (arguments, cause) in [
+        (["check", &path("zone.js")], "U+00A0"),
+        (["check", &path("subject.js")], "U+00FC"),
+        (["test", &path("data/data.test.js")], "orders.json:3:1"),
+        (["list", "--url="], "it is empty"),
+    ] {
+        let ended = troupe(&arguments);
+        let said = format!("{}{}", ended.stdout, ended.stderr);
+        assert!(said.contains(cause), "{arguments:?}: {said}");
+    }
+}
+
+#[test]
+fn tests_name_workers_as_scripts_do() {
+    let main = "import { Account } from './account.js'; export { Account };
+export const Order = act((self, { complete }) => call(Account, {}, a => call(Prices, a, complete)));";
+    let names = "test('names', () => {
+  const order = new Order();
+  order.answer(Account, () => 1);
+  order.reply(Prices, 2);
+  expect(order.result).toBe(2);
+  expect(worker(Account, 'a')).toEqual(worker('Account', 'a'));
+  expect(new Account().status).toBe('waiting');
+});";
+    let accent = "import Cafe from './cafe\u{301}.js';
+test('accent', () => expect(new Cafe().address.split('/')[0]).toBe('caf\u{e9}'));";
+    let folder = folder(&[
+        (
+            "account.js",
+            b"export const Account = act(() => waitFor(m => true), { daemon: true });",
+        ),
+        ("order.js", main.as_bytes()),
+        ("names.test.js", names.as_bytes()),
+        (
+            "cafe\u{301}.js",
+            b"export default act(() => waitFor(m => true));",
+        ),
+        ("accent.test.js", accent.as_bytes()),
+    ]);
+    troupe(&["test", folder.path().to_str().unwrap()]).expect_code(0);
+}

@@ -2,4 +2,5 @@
 
 mod access;
 mod closed_bus;
+mod owners;
 mod secrets;

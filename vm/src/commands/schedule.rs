@@ -105,6 +105,17 @@ impl Schedule {
         text::read(&self.text).ok()?.last_until(until_ms)
     }
 
+    /// If its zone is an abbreviation that people also use for a place with daylight saving time: the abbreviation, that
+    /// place, and an unambiguous name for the fixed offset.
+    #[must_use]
+    pub fn ambiguous_zone(&self) -> Option<(&'static str, &'static str, &'static str)> {
+        match text::read(&self.text).ok()?.zone.name() {
+            "EST" => Some(("EST", "America/New_York", "Etc/GMT+5")),
+            "MST" => Some(("MST", "America/Denver", "America/Phoenix")),
+            _ => None,
+        }
+    }
+
     /// Whether it names days of the month and days of the week. Cron takes days that are either.
     #[must_use]
     pub fn takes_either_day(&self) -> bool {

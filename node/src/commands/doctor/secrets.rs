@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use server::access::{FILE, Rules};
+use server::access::{FILE, Rules, text_file};
 use server::certificates;
 use server::secrets::{CERTIFICATE, find};
 
@@ -23,7 +23,7 @@ pub(super) fn all(folder: &Path) -> Vec<Check> {
 fn rules(folder: &Path) -> Check {
     const WHAT: &str = "access";
     let path = folder.join(FILE);
-    let text = std::fs::read_to_string(&path).map_err(anyhow::Error::from);
+    let text = text_file::read(&path).map_err(anyhow::Error::from);
     match text.and_then(|text| Rules::read(&text)) {
         Ok(rules) => Check::good(WHAT, format!("{} clients are known", rules.clients.len())),
         Err(error) => Check::bad(
@@ -35,7 +35,7 @@ fn rules(folder: &Path) -> Check {
 }
 
 fn certificate(path: &Path) -> Check {
-    let pem = std::fs::read(path).ok();
+    let pem = text_file::read_pem(path).ok();
     match pem.and_then(|pem| certificates::seconds_left(&pem)) {
         None => Check::bad(CERTIFICATES, format!("{} is none", path.display()), RENEW),
         Some(left) => certificate_left(left),

@@ -9,7 +9,7 @@ use std::path::Path;
 use anyhow::{Context, ensure};
 use file::Proof;
 use nkeys::KeyPair;
-use server::access::{FILE, Rules, tokens};
+use server::access::{FILE, Rules, text_file, tokens};
 use server::secrets::BUS_KEY;
 
 use crate::arguments::SecretsCommand;
@@ -90,7 +90,7 @@ fn add(folder: &Path, name: &str, proof: (Proof, &str), may: &[String]) -> anyho
 /// The text of the rules; empty where there are none yet.
 fn text(folder: &Path) -> anyhow::Result<String> {
     let path = folder.join(FILE);
-    match std::fs::read_to_string(&path) {
+    match text_file::read(&path) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(String::new()),
         read => read.with_context(|| format!("cannot read `{}`", path.display())),
     }

@@ -4,7 +4,9 @@
 import { show } from "troupe:format";
 
 /** The address of a worker or service by name, or of its instance with a key. */
-export const worker = (name, key) => ({ $address: key === undefined ? `${name}` : `${name}/${key}` });
+export const worker = (name, key) => ({ $address: key === undefined ? nameText(name) : `${nameText(name)}/${key}` });
+
+const nameText = name => name?.$address ?? `${name}`;
 
 /** The text of an address: of a text, of `worker(…)`, or of the name of a service as scripts write it. */
 export function addressText(of) {
@@ -21,10 +23,11 @@ export const clock = ms => ({ source: "clock", ms });
 
 /** A reactive function of a script: called with arguments, it is a source. */
 export function reactiveFunction(name) {
-  return function (...args) {
+  const source = function (...args) {
     if (new.target) throw new TypeError(`\`${name}\` is a reactive function, not a worker: start a worker that reads it`);
     return { source: "result", of: name, args };
   };
+  return Object.defineProperty(source, "$address", { value: name });
 }
 
 /** JSON of a source, or why it is none. */

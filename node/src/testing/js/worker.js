@@ -260,6 +260,8 @@ export function workerClass(script, name) {
       }
     };
     Object.defineProperty(made, "name", { value: `${name}Worker` });
+    // As in a script, the name of a worker is its address.
+    Object.defineProperty(made, "$address", { value: name });
     classes.set(key, made);
     owners.set(made, { script, name });
   }

@@ -74,6 +74,7 @@ fn a_life_without_a_change_is_the_same_from_every_step_on() {
                 "{instance} at {step}: {forked:#}"
             );
             assert_eq!(forked["now"], json!([]), "{instance} at {step}: {forked:#}");
+            assert_eq!(forked["warnings"], Value::Null, "{instance} at {step}");
             for one in forked["instances"].as_array().unwrap() {
                 assert_eq!(one["then"], one["now"], "{instance} at {step}: {forked:#}");
             }
@@ -83,6 +84,14 @@ fn a_life_without_a_change_is_the_same_from_every_step_on() {
     let forked = fork(&cluster, &last, &request);
     assert_eq!(sum(&forked, "then"), sum(&forked, "now"), "{forked:#}");
     assert_eq!(forked["now"][0]["message"]["amount"], 1, "{forked:#}");
+    // The account that really got the money is part of the comparison, although the fork never reaches it.
+    let request = json!({ "at": "1", "for_ms": 60_000, "replace": { "2": { "from": "ann", "to": "bob", "amount": 40 } } });
+    let forked = fork(&cluster, &last, &request);
+    assert_eq!(
+        (sum(&forked, "then"), sum(&forked, "now")),
+        (300, 300),
+        "{forked:#}"
+    );
     // What a sandbox does leaves no trace.
     let ann = node
         .get("/v1/workers/Account/instances/ann")

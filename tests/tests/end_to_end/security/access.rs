@@ -15,7 +15,7 @@ use crate::turn;
 const FREE: [&str; 3] = ["/healthz", "/readyz", "/openapi.json"];
 
 /// Makes a client, and gives its token.
-fn token(folder: &Path, name: &str, may: &[&str]) -> String {
+pub(super) fn token(folder: &Path, name: &str, may: &[&str]) -> String {
     let mut command = Command::new(troupe_binary());
     command.args(["secrets", "token"]).arg(folder).arg(name);
     for right in may {
@@ -24,7 +24,7 @@ fn token(folder: &Path, name: &str, may: &[&str]) -> String {
     run(&mut command).expect_code(0).stdout.trim().to_owned()
 }
 
-fn closed() -> (Cluster, tempfile::TempDir, String) {
+pub(super) fn closed() -> (Cluster, tempfile::TempDir, String) {
     let folder = tempfile::tempdir().unwrap();
     let admin = token(folder.path(), "ann", &["admin"]);
     let cluster = Cluster::single(&Options {

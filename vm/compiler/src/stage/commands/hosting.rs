@@ -3,10 +3,12 @@
 //!
 //! `act` asks here. What is read is checked, so that whoever hosts instances finds nothing wrong with it.
 
+use vm::codes;
 use vm::commands::options::{Subscription, WorkerOptions};
 use vm::commands::schedule::{Missed, Overlap, Schedule, ScheduleError};
 use vm::data::value::Value;
 use vm::error::Trap;
+use vm::source::diagnostic::Diagnostic;
 
 use super::super::arguments::Arguments;
 use super::timing;
@@ -84,10 +86,13 @@ fn schedule<'p>(
     value: &Value<'p>,
 ) -> Result<Schedule, Trap> {
     const EXPECTED: &str = "the text of a cron: \"0 6 * * *\", or \"TZ=Europe/Berlin 0 6 * * *\"";
+    let hint =
+        "zones have English names, such as `Europe/Zurich`, and fields use plain spaces and `-`";
+    require_ascii(arguments, "schedule", value, hint)?;
     let Some(text) = text(value) else {
         return Err(arguments.bad_option("schedule", EXPECTED, value));
     };
-    Schedule::parse(text, Missed::default()).map_err(|error| {
+    let schedule = Schedule::parse(text, Missed::default()).map_err(|error| {
         let hint = match error {
             ScheduleError::Zone { .. } => {
                 "zones have the names of places, such as `Europe/Berlin` and `America/New_York`; the list is \
@@ -100,7 +105,35 @@ fn schedule<'p>(
             }
         };
         refuse(arguments, "schedule", &error.to_string(), hint)
-    })
+    })?;
+    if let Some((zone, seasonal, fixed)) = schedule.ambiguous_zone() {
+        let message = format!(
+            "`{zone}` has no daylight saving time: in summer, runs start an hour late by the clocks of {seasonal}"
+        );
+        let hint = format!(
+            "write `TZ={seasonal}` to follow the clocks, or `TZ={fixed}` to keep the offset all year"
+        );
+        let lint = Diagnostic::lint(codes::FIXED_ZONE, arguments.span, message);
+        arguments.stage.add_lint(lint.with_hint(hint));
+    }
+    Ok(schedule)
+}
+
+/// Names the first character outside ASCII, which may be invisible or look like another.
+fn require_ascii<'p>(
+    arguments: &Arguments<'_, '_, '_, 'p>,
+    option: &str,
+    value: &Value<'p>,
+    hint: &str,
+) -> Result<(), Trap> {
+    let text = value.as_text().map(|text| text.to_string_lossy());
+    let Some(stray) = text.and_then(|text| text.chars().find(|one| !one.is_ascii())) else {
+        return Ok(());
+    };
+    let code = u32::from(stray);
+    let message =
+        format!("the option `{option}` allows only ASCII, and contains `{stray}` (U+{code:04X})");
+    Err(refuse(arguments, option, &message, hint))
 }
 
 fn missed_ticks<'p>(
@@ -131,6 +164,8 @@ fn subscription<'p>(
     value: &Value<'p>,
 ) -> Result<Subscription, Trap> {
     const EXPECTED: &str = "a subject of the bus, or \"jetstream:STREAM\"";
+    let hint = "match that word with a wildcard, as in `orders.*`";
+    require_ascii(arguments, "subscribe", value, hint)?;
     let Some(text) = text(value) else {
         return Err(arguments.bad_option("subscribe", EXPECTED, value));
     };

@@ -1,0 +1,40 @@
+//! Repairs `TROUPE_*` variables that were loaded from a file with Windows line endings.
+//!
+//! Such a value ends in an invisible carriage return, which would become part of a namespace or path.
+
+use std::ffi::OsString;
+use std::path::Path;
+
+/// The variables that end in a carriage return, each with its intended value.
+pub fn corrections(
+    variables: impl Iterator<Item = (OsString, OsString)>,
+) -> Vec<(OsString, String)> {
+    let corrections = variables.filter_map(|(name, value)| {
+        let intended = value.to_str()?.strip_suffix('\r')?;
+        // A data folder that was created under such a name stays in use.
+        let is_repaired = name.to_str()?.starts_with("TROUPE_") && !Path::new(&value).exists();
+        is_repaired.then(|| (name, intended.to_owned()))
+    });
+    corrections.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_carriage_return_is_dropped_unless_the_path_exists() {
+        let folder = tempfile::tempdir().unwrap();
+        let data = folder.path().join("data\r");
+        std::fs::create_dir(&data).unwrap();
+        let variables = [
+            ("TROUPE_NAMESPACE", "shop\r"),
+            ("TROUPE_CLUSTER", "shop"),
+            ("TROUPE_DATA", data.to_str().unwrap()),
+            ("OTHER", "text\r"),
+        ];
+        let variables = variables.map(|(name, value)| (name.into(), value.into()));
+        let expected = [(OsString::from("TROUPE_NAMESPACE"), "shop".to_owned())];
+        assert_eq!(corrections(variables.into_iter()), expected);
+    }
+}
