@@ -58,6 +58,9 @@ pub struct InstanceView {
     /// Whether it undoes what its sagas did.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub undoes: bool,
+    /// The side effects that it has left in doubt. The response to a restart adds those of the replaced run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unresolved: Vec<UnresolvedView>,
     /// What it is found by, as the option `labels` of its worker says.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
@@ -82,6 +85,27 @@ pub struct InstanceView {
     /// What JSON cannot say of the state: where a `null` is not the script's.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub remarks: Vec<String>,
+}
+
+/// Side effects of one kind at one line that need attention.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnresolvedView {
+    /// `undo-failed`, `not-undone`, `interrupted` (a step whose undo was not recorded) or `open-call`.
+    pub kind: String,
+    /// The line of the step, as `FILE:LINE`.
+    pub at: String,
+    /// How many there are.
+    pub count: u64,
+    /// All of it in one sentence, with the error or the target of the call.
+    pub message: String,
+}
+
+impl UnresolvedView {
+    /// Whether the script has an undo for it.
+    #[must_use]
+    pub fn has_undo(&self) -> bool {
+        self.kind != "open-call"
+    }
 }
 
 /// What a function of the option `query` says of an instance.

@@ -29,6 +29,7 @@ pub use dead_letters::{DeadLetterFilter, DeadLetterPage, DeadLetterView, DeadLet
 pub use instances::{
     CountPage, CountView, ErrorView, HistoryEvent, HistoryPage, InstancePage, InstanceSummary,
     InstanceView, LineView, OutboxMessage, OutboxPage, QueriedView, StackFrame, StartRequest,
+    UnresolvedView,
 };
 pub use json::JsonText;
 pub use messages::{Accepted, LeftView, MessageView, Outcome, StoryMessage, StoryView};

@@ -47,6 +47,9 @@ pub struct LeftView {
     /// The latest of those that go on, as `NAME/KEY`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub running: Vec<String>,
+    /// The side effects that a kill leaves in doubt.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unresolved: Vec<super::UnresolvedView>,
 }
 
 /// How a turn or a run ended.

@@ -31,6 +31,12 @@ pub(super) fn run(arguments: &CancelArguments) -> anyhow::Result<()> {
             undone = Err(anyhow!("the time was over, and {}", killed.says()));
         }
     }
+    let steps = view.unresolved.iter().filter(|entry| entry.has_undo());
+    let steps: u64 = steps.map(|entry| entry.count).sum();
+    if undone.is_ok() && steps > 0 && arguments.within.is_some() {
+        let steps = super::kill::steps(steps as usize);
+        undone = Err(anyhow!("the run has ended with {steps} not undone"));
+    }
     if arguments.instance.client.output == Output::Json {
         output::json(&view)?;
         return undone;
@@ -42,6 +48,7 @@ pub(super) fn run(arguments: &CancelArguments) -> anyhow::Result<()> {
             "undoes    {name}: what its sagas did; it ends then, and `troupe history {name}` shows it"
         ),
     });
+    super::get::unresolved(&view.unresolved);
     for child in accepted.left.iter().flat_map(super::kill::children) {
         output::line(&format!("left      {child}"));
     }

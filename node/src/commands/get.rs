@@ -40,6 +40,7 @@ pub(super) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
     if view.undoes {
         output::line("undoes    what a saga did");
     }
+    unresolved(&view.unresolved);
     output::line(&format!("run       {}", view.run));
     output::line(&format!("step      {}", view.step));
     output::line(&format!("mailbox   {}", view.mailbox));
@@ -75,6 +76,13 @@ pub(super) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
         output::line(&format!("error     {}", failure(error)));
     }
     Ok(())
+}
+
+/// Prints the side effects that a run has left in doubt.
+pub(super) fn unresolved(entries: &[api::UnresolvedView]) {
+    for entry in entries {
+        output::line(&format!("warning   {}", entry.message));
+    }
 }
 
 /// Prints the open calls, those with the most failed attempts first.

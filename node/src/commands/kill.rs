@@ -19,6 +19,10 @@ pub(super) fn run(arguments: &InstanceArguments) -> anyhow::Result<()> {
         for left in accepted.left.iter().flat_map(left) {
             output::line(&format!("left      {left}"));
         }
+        accepted
+            .left
+            .iter()
+            .for_each(|left| super::get::unresolved(&left.unresolved));
         output::line(
             "killed    what waited in its mailbox starts its next run, or is among `troupe dead-letters list`",
         );

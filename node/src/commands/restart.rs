@@ -22,6 +22,12 @@ pub(super) fn run(arguments: &InstanceArguments) -> anyhow::Result<()> {
     for state in &view.state {
         output::line(&format!("state     {state}"));
     }
+    super::get::unresolved(&view.unresolved);
+    if view.unresolved.iter().any(api::UnresolvedView::has_undo) {
+        output::line(
+            "note      a restart does not undo the steps of a saga; `troupe cancel` before it does",
+        );
+    }
     // An instance that works may have an error too: of a message that waited and was passed over.
     match view.error.as_ref().filter(|_| view.status == "failed") {
         Some(error) => Err(anyhow::anyhow!(

@@ -7,6 +7,7 @@
 mod bank;
 mod checks;
 mod generate;
+mod sagas;
 mod script;
 mod trace;
 mod world;

@@ -276,7 +276,7 @@ impl Program {
                 match instruction {
                     Instruction::UndoRecord { .. } => return true,
                     Instruction::ActorRun { worker, .. } if !workers.contains(worker) => {
-                        workers.push(*worker)
+                        workers.push(*worker);
                     }
                     _ => {}
                 }

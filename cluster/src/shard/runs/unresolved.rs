@@ -19,12 +19,21 @@ impl Records {
 
     /// Whether a run whose turn was rolled back has to undo its sagas before it fails. If the turn ends the run without
     /// undoing them, this adds what is left in doubt to its remarks.
-    pub(in crate::shard) fn prepare_end(&self, instance: &Instance, given: &Given, ran: &mut Ran, restarts: bool) -> bool {
+    pub(in crate::shard) fn prepare_end(
+        &self,
+        instance: &Instance,
+        given: &Given,
+        ran: &mut Ran,
+        restarts: bool,
+    ) -> bool {
         let fails = matches!(ran.end, End::Trapped(_)) && !restarts;
         let must_undo = fails
             && self.reports_sagas()
             && !matches!(given.input, TurnInput::Cancel { .. })
-            && instance.run.as_ref().is_some_and(|run| run.has_work_to_undo());
+            && instance
+                .run
+                .as_ref()
+                .is_some_and(|run| run.has_work_to_undo());
         if fails && !must_undo || matches!(ran.end, End::KilledSelf) {
             ran.remarks.unresolved.extend(self.abandoned(instance));
         }

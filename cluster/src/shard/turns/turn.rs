@@ -151,7 +151,7 @@ impl Workers {
         let survivor = before.as_deref().or(instance.run.as_deref());
         let survivor = survivor.filter(|_| !facts.restarts_from_start);
         let abandoned = records.abandoned_calls(calls, &ran, survivor);
-        let must_undo = records.prepare_end(&instance, given, &mut ran, restarts);
+        let must_undo = records.prepare_end(&instance, given, &mut ran, facts.restarts);
         self.record_turn(&mut instance, given, seed, &mut ran)?;
         self.outbox.send_withdrawals(&instance.record, abandoned)?;
         if must_undo && let End::Trapped(thrown) = ran.end {

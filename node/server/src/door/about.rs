@@ -11,7 +11,7 @@ use cluster::query::InstanceView;
 use cluster::record::{InstanceStatus, LabelsRecord};
 use sandbox::recording::Place;
 use vm::semantics::THIRD;
-use vm::{Worker, WorkerDefinition};
+use vm::{Program, Unresolved, Worker, WorkerDefinition};
 
 use super::questions::{LabelsOf, NextTimer};
 use super::{Consistency, Door, DoorError};
@@ -21,6 +21,8 @@ use super::{Consistency, Door, DoorError};
 pub struct About {
     /// Whether it undoes what its sagas did.
     pub undoes: bool,
+    /// The side effects that it has left in doubt.
+    pub unresolved: Vec<Unresolved>,
     /// The names by `as` of its open states, outermost first.
     pub state_names: Vec<Option<String>>,
     /// What it is found by.
@@ -65,6 +67,10 @@ impl Door {
         // Most instances wait for messages alone, and their shard may be on another node: it is not asked for nothing.
         let has_timer = waiting.is_some_and(|run| run.timers().next().is_some());
         Ok(About {
+            unresolved: run
+                .iter()
+                .flat_map(|run| unresolved(run, &program, view.status))
+                .collect(),
             undoes: waiting.is_some_and(Worker::undoes),
             state_names: states
                 .into_iter()
@@ -112,4 +118,13 @@ impl Door {
         let asked = LabelsOf(view.address.clone());
         self.ask(shard, asked, Consistency::Local).await
     }
+}
+
+/// A run that was ended without a turn also leaves what it was in the middle of.
+fn unresolved(run: &Worker, program: &Program, status: InstanceStatus) -> Vec<Unresolved> {
+    let mut entries = run.unresolved();
+    if matches!(status, InstanceStatus::Failed | InstanceStatus::Killed) {
+        entries.extend(run.abandoned(program));
+    }
+    entries
 }

@@ -88,8 +88,13 @@ pub(super) async fn restart(
 ) -> Result<Json<InstanceView>, DoorError> {
     let target = instance_address(&context, &place).await?;
     let delivery = delivery(&headers, WaitParameter::default().wait)?;
-    context.door()?.restart(&target, &delivery).await?;
-    show(&context, &target, Consistency::Linearisable).await
+    let door = context.door()?;
+    let left = door.leaves(&target).await;
+    door.restart(&target, &delivery).await?;
+    let Json(mut view) = show(&context, &target, Consistency::Linearisable).await?;
+    let dropped = left.iter().flat_map(|left| &left.unresolved);
+    view.unresolved.extend(dropped.map(views::unresolved));
+    Ok(Json(view))
 }
 
 async fn hold(
@@ -157,6 +162,10 @@ pub(super) async fn kill(
             let running = door.go_on(&left).await;
             Some(LeftView {
                 undos: left.undos,
+                unresolved: match call.undo {
+                    true => Vec::new(),
+                    false => left.unresolved.iter().map(views::unresolved).collect(),
+                },
                 children: left.children,
                 earlier: left.earlier,
                 cancelled: left.awaited.iter().map(ToString::to_string).collect(),

@@ -3,7 +3,7 @@
 use api::{
     Accept, ChangedStates, ErrorView, HistoryEvent, InstanceSummary, InstanceView, JsonText,
     LineView, MigratedView, OutboxMessage, Outcome, ReactiveView, SourceView, StackFrame,
-    StoryMessage, WaitView,
+    StoryMessage, UnresolvedView, WaitView,
 };
 use cluster::message::Body;
 use cluster::query::InstanceView as Instance;
@@ -69,6 +69,7 @@ pub fn instance(
             false => Vec::new(),
         },
         undoes: about.undoes,
+        unresolved: about.unresolved.iter().map(unresolved).collect(),
         labels: about.labels.labels,
         labels_error: about.labels.error,
         waits_at: about.waits_at.as_ref().map(line),
@@ -78,6 +79,16 @@ pub fn instance(
         computed,
         remarks: remarks(shown)?,
     })
+}
+
+/// Side effects that need attention.
+pub(super) fn unresolved(entry: &vm::Unresolved) -> UnresolvedView {
+    UnresolvedView {
+        kind: entry.kind.as_str().to_owned(),
+        at: entry.at.clone(),
+        count: entry.count,
+        message: entry.to_string(),
+    }
 }
 
 /// A line of a script.

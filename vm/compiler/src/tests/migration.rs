@@ -20,7 +20,7 @@ pub(super) struct Played {
     pub(super) now_ms: u64,
 }
 
-fn program(script: &str) -> Program {
+pub(super) fn program(script: &str) -> Program {
     let source = Source::new(
         "test.js",
         format!("export const W = act((self, {{ outbox, complete, fail }}) => {script});"),
@@ -121,7 +121,7 @@ impl Played {
         std::mem::take(&mut self.sent)
     }
 
-    fn moved_by(self, script: &str, accepted: Accepted) -> Result<Played, Stays> {
+    pub(super) fn moved_by(self, script: &str, accepted: Accepted) -> Result<Played, Stays> {
         self.moved_as(script, accepted, &[])
     }
 
@@ -274,7 +274,7 @@ fn what_was_sent_is_not_sent_again_unless_that_is_accepted() {
         waitFor(m => m.type === "RECEIVED", () => complete("done")),
     ]))"#;
     let why = stays(ordered(), script);
-    assert_eq!(why, Stays::Again("what it says to Stock".to_owned()));
+    assert_eq!(why, Stays::Again("the message to Stock".to_owned()));
     assert_eq!(why.word(), Some("order"));
     let accepted = Accepted {
         order: true,

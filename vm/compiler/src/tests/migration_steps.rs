@@ -9,7 +9,7 @@ const CHARGE: &str = r#"send(Bank, { charge: 5 }), waitFor(m => m === "packed"),
 const TRIES: &str = "{ retry: { attempts: 3, backoff: 1000 } }";
 
 /// Lets the last timer fire.
-fn fired(mut played: Played) -> Played {
+pub(super) fn fired(mut played: Played) -> Played {
     let (timer, at_ms) = played.timers.pop().unwrap();
     played.now_ms = at_ms;
     played.give(Input::Timer { timer });

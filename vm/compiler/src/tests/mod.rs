@@ -5,6 +5,7 @@ mod builtins;
 mod control;
 mod machine;
 mod migration;
+mod migration_proof;
 mod migration_steps;
 mod random_migration;
 mod resume;

@@ -50,7 +50,7 @@ impl<'a> Run<'a> {
         let key = self.branch().asked.call().map(|call| call.terms.key);
         match answer {
             Data::Error(error) if !is_definite(error) => {
-                self.report_unanswered("got no definite answer")
+                self.report_unanswered("got no definite answer");
             }
             _ if key.is_some() => self.resolve(|entry| entry.key == key),
             _ => {}

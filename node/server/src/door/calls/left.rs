@@ -18,6 +18,8 @@ const CHILDREN_MAX: u64 = 50;
 pub struct Left {
     /// Steps of open sagas.
     pub undos: usize,
+    /// The side effects that are in doubt if it ends without undoing its steps.
+    pub unresolved: Vec<vm::Unresolved>,
     /// Children that it has started.
     pub children: u64,
     /// How many of them are not looked at, because they are older.
@@ -44,6 +46,7 @@ impl Door {
         };
         Some(Left {
             undos,
+            unresolved: [run.unresolved(), run.abandoned(&program)].concat(),
             children,
             earlier: children.saturating_sub(CHILDREN_MAX),
             awaited: here(run.awaited_children()),

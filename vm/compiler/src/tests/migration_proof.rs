@@ -1,0 +1,217 @@
+//! The check that decides whether a run moves: edits that it must refuse, and similar ones that it must accept.
+
+use vm::migration::{Accepted, Plan, Stays};
+
+use super::migration::{Played, program, stays};
+use super::migration_steps::fired;
+
+const PACKED: &str = r#"waitFor(m => m === "packed")"#;
+
+/// One command on each line, from line 2 on.
+fn lines(commands: &[&str]) -> String {
+    format!("sequence([\n{}])", commands.join(",\n"))
+}
+
+fn retried(commands: &[&str]) -> String {
+    format!(
+        "attempt({}, {{ retry: {{ attempts: 3 }} }})",
+        lines(commands)
+    )
+}
+
+#[test]
+fn a_step_that_may_have_been_edited_and_moved_is_refused() {
+    let old = lines(&[r#"send(Bank, { op: "charge" })"#, PACKED]);
+    for after in [
+        r#"send(Bank, { op: "charge", capture: true })"#,
+        r#"call(Bank, { op: "capture" })"#,
+        r#"send(Payments, { op: "charge", cents: 1 })"#,
+    ] {
+        let before = match after.contains("Payments") {
+            true => r#"send(Payments, { op: "authorize" })"#,
+            false => r#"send(Bank, { op: "authorize" })"#,
+        };
+        let new = lines(&[before, PACKED, after]);
+        let why = stays(Played::start(&old), &new);
+        assert!(matches!(why, Stays::Ambiguous { .. }), "{after}: {why}");
+        assert_eq!(why.word(), Some("order"));
+        let placed = Played::start(&old).moved_as(&new, Accepted::default(), &["2=2"]);
+        assert!(
+            placed.is_ok(),
+            "the author says that the first step was only edited"
+        );
+    }
+}
+
+#[test]
+fn edits_on_both_sides_of_a_wait_move() {
+    let script = |before: &str, after: &str| {
+        lines(&[
+            &format!("send(Bank, {before})"),
+            PACKED,
+            &format!("send(Bank, {after})"),
+        ])
+    };
+    let old = script(r#"{ op: "charge", cents: 5 }"#, r#"{ op: "mail" }"#);
+    for new in [
+        script(
+            r#"{ op: "charge", cents: 5, v: 2 }"#,
+            r#"{ op: "mail", v: 2 }"#,
+        ),
+        script(r#"{ type: "charge", amount: 5 }"#, r#"{ type: "mail" }"#),
+        script(
+            r#"{ op: "charge", cents: 6 }"#,
+            r#"{ op: "mail" }), send(Bank, { op: "survey" }"#,
+        ),
+    ] {
+        assert!(Played::start(&old).moved(&new).is_ok(), "{new}");
+    }
+    let exchanged = script(r#"{ op: "mail", v: 2 }"#, r#"{ op: "charge", cents: 6 }"#);
+    assert!(matches!(
+        stays(Played::start(&old), &exchanged),
+        Stays::Ambiguous { .. }
+    ));
+}
+
+#[test]
+fn a_named_step_is_recognised_whatever_it_sends() {
+    let unnamed = lines(&[r#"send(Bank, "charge")"#, PACKED]);
+    let old = lines(&[r#"send(Bank, "charge", { as: "pay" })"#, PACKED]);
+    let named = || Played::start(&unnamed).moved(&old).unwrap();
+    let added = lines(&[
+        r#"send(Bank, "debit", { as: "pay" })"#,
+        PACKED,
+        r#"send(Bank, "charge", { as: "tip" })"#,
+    ]);
+    assert!(named().moved(&added).is_ok());
+    let moved = lines(&[
+        r#"send(Bank, "check")"#,
+        PACKED,
+        r#"send(Card, "debit", { as: "pay" })"#,
+    ]);
+    assert!(matches!(stays(named(), &moved), Stays::Again(_)));
+    assert_eq!(Played::start(&unnamed).keys, Played::start(&old).keys);
+}
+
+#[test]
+fn a_request_that_a_retry_repeats_must_keep_its_key() {
+    let charge = "send(Bank, { cents: 5 })";
+    let old = retried(&[charge, PACKED]);
+    let outside = lines(&[charge, &retried(&[PACKED])]);
+    for (old, new) in [
+        (
+            &old,
+            retried(&["send(Bank, { cents: 5, currency: 1 })", PACKED]),
+        ),
+        (
+            &old,
+            retried(&["send(Bank, { cents: 5 }, { key: 1 })", PACKED]),
+        ),
+        (&old, retried(&["waitFor(m => m.ready)", charge, PACKED])),
+        (
+            &old,
+            retried(&[
+                &format!("forEach([1], () => {charge}, {{ concurrency: 2 }})"),
+                PACKED,
+            ]),
+        ),
+        (&outside, old.clone()),
+    ] {
+        let why = stays(Played::start(old), &new);
+        assert_eq!(why.word(), Some("keys"), "{new}: {why}");
+        let keys = Accepted {
+            keys: true,
+            ..Accepted::default()
+        };
+        assert!(Played::start(old).moved_by(&new, keys).is_ok(), "{new}");
+    }
+}
+
+#[test]
+fn edits_that_keep_the_key_move() {
+    let http = |headers: &str| {
+        format!(r#"send(Http, {{ url: "https://bank.example", headers: {headers} }})"#)
+    };
+    let compensated = |request: &str| {
+        format!("saga(sequence([compensate(send(Bank, {request}), send(Bank, 0)), {PACKED}]))")
+    };
+    for (old, new) in [
+        (
+            retried(&["send(Bank, 1, { key: 7 })", PACKED]),
+            retried(&["send(Bank, 2, { key: 7 })", PACKED]),
+        ),
+        (
+            retried(&[&http("{ a: 1 }"), PACKED]),
+            retried(&[&http("{ a: 2 }"), PACKED]),
+        ),
+        (retried(&[&compensated("1")]), retried(&[&compensated("2")])),
+    ] {
+        assert!(Played::start(&old).moved(&new).is_ok(), "{new}");
+    }
+}
+
+#[test]
+fn a_pending_request_may_change_only_until_its_attempt_has_failed() {
+    let script =
+        |request: &str| retried(&["delay(5)", &format!("send(Bank, {request})"), "fail(1)"]);
+    let (old, new) = (script("{ cents: 5 }"), script("{ cents: 6 }"));
+    assert!(Played::start(&old).moved(&new).is_ok());
+    let in_backoff = || fired(Played::start(&old));
+    assert!(matches!(stays(in_backoff(), &new), Stays::NewKey { .. }));
+    assert!(matches!(
+        stays(fired(in_backoff()), &new),
+        Stays::NewKey { .. }
+    ));
+}
+
+#[test]
+fn an_undo_for_a_performed_step_is_refused() {
+    let saga = |commands: &[&str]| format!("saga({})", lines(commands));
+    let (charge, undone) = (
+        "send(Bank, 'charge')",
+        "compensate(send(Bank, 'charge'), send(Bank, 'refund'))",
+    );
+    let old = saga(&[charge, PACKED]);
+    for new in [
+        saga(&[undone, PACKED]),
+        saga(&["compensate(noop(), send(Bank, 'refund'))", charge, PACKED]),
+    ] {
+        assert_eq!(
+            stays(Played::start(&old), &new).word(),
+            Some("undo"),
+            "{new}"
+        );
+    }
+    let pending = saga(&[PACKED, charge]);
+    assert!(
+        Played::start(&pending)
+            .moved(&saga(&[PACKED, undone]))
+            .is_ok()
+    );
+    let both_new = saga(&[
+        "compensate(send(Hotel, 'book'), send(Hotel, 'free'))",
+        charge,
+        PACKED,
+    ]);
+    assert!(Played::start(&old).moved(&both_new).is_ok());
+}
+
+#[test]
+fn a_remedy_suggests_only_pairs_that_help() {
+    let old = program(&lines(&["delay(0)", PACKED, "delay(1)"]));
+    let remedy = |new: &str| {
+        let new = program(new);
+        let plan = Plan::new(&old, &new, "W", Accepted::default()).unwrap();
+        plan.remedy(&old, &new, "test.js:3", &Stays::Gone).unwrap()
+    };
+    let raced = remedy(&lines(&[
+        "delay(0)",
+        &format!("race([{PACKED}"),
+        "waitFor(m => m.no)])",
+        "delay(1)",
+    ]));
+    assert!(!raced.contains("--place"), "{raced}");
+    let wrapped = format!("attempt({PACKED}, {{ otherwise: noop() }})");
+    let doubled = remedy(&lines(&["delay(0)", &wrapped, PACKED, "delay(1)"]));
+    assert!(doubled.ends_with("--place 3=3 or --place 3=4"), "{doubled}");
+}
