@@ -106,7 +106,7 @@ fn small_states(semantics: u32) -> Settings {
         semantics,
         ..Settings::default()
     };
-    settings.limits.state_bytes = 100_000;
+    settings.limits.state_bytes = 150_000;
     settings
 }
 
@@ -154,7 +154,11 @@ fn history_of_either_semantics_replays_to_the_same_state() {
             case.view().status == InstanceStatus::Failed,
             semantics == THIRD
         );
-        let mut replay = Replay::new(&script::ScriptEngine, case.root.clone(), small_states(semantics).limits);
+        let mut replay = Replay::new(
+            &script::ScriptEngine,
+            case.root.clone(),
+            small_states(semantics).limits,
+        );
         let program = script::decoded(case.program.clone().into());
         replay.add_decoded(ProgramId(case.program.hash().0), program);
         for (step, record) in

@@ -239,7 +239,12 @@ impl World {
                 .filter(|view| view.status == InstanceStatus::Running);
             let is_open =
                 view.is_some_and(|view| self.worker(&view).calls().any(|open| open == call));
-            if !is_open && self.calls.contains(&call) {
+            // A leader does not send a request whose deadline has passed.
+            let now_ms = Settings::default().now_ms + self.now_ms;
+            let is_sent = request
+                .deadline_ms
+                .is_none_or(|deadline_ms| deadline_ms > now_ms);
+            if is_sent && !is_open && self.calls.contains(&call) {
                 let what = format!("{} of {from}", request.body.data().unwrap().to_json());
                 self.violations.push((Violation::SentAfterEnd, what));
             }

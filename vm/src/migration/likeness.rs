@@ -76,11 +76,16 @@ impl<'a> Likeness<'a> {
         let alike = name + equal.iter().sum::<u32>();
         let fits = match old.kind {
             Kind::Call | Kind::Spawn | Kind::Run => old.target == new.target,
-            Kind::Await | Kind::Value => alike >= 2 && (own || inside),
+            Kind::Await | Kind::Value => alike >= 2 && (own || inside) || self.is_unique(old, new),
             Kind::Delay => own || (first && last),
             _ => own || alike >= 2,
         };
         if fits { alike.max(1) } else { 0 }
+    }
+
+    /// Whether they are the only commands of their programs that are given this.
+    fn is_unique(&self, old: &Command, new: &Command) -> bool {
+        old.own == new.own && self.given.get(&(old.kind, old.own.as_str())) == Some(&(1, 1))
     }
 
     fn can_pair(&self, old: &Command, new: &Command) -> bool {

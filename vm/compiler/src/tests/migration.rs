@@ -274,7 +274,10 @@ fn what_was_sent_is_not_sent_again_unless_that_is_accepted() {
         waitFor(m => m.type === "RECEIVED", () => complete("done")),
     ]))"#;
     let why = stays(ordered(), script);
-    assert_eq!(why, Stays::Again("the message to Stock".to_owned()));
+    assert!(
+        matches!(&why, Stays::Ambiguous { step, .. } if step == "the message to Stock"),
+        "{why}"
+    );
     assert_eq!(why.word(), Some("order"));
     let accepted = Accepted {
         order: true,
@@ -300,7 +303,8 @@ fn a_state_is_not_changed_a_second_time() {
     let never = stays(Played::start(&last), &first);
     assert!(matches!(never, Stays::Never(_)), "{never}");
     let other = last.replace("b - 30", "b - 31");
-    assert_eq!(stays(Played::start(&first), &other), again);
+    let why = stays(Played::start(&first), &other);
+    assert!(matches!(why, Stays::Ambiguous { .. }), "{why}");
 }
 
 #[test]

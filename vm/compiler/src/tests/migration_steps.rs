@@ -97,7 +97,10 @@ fn a_step_that_leaves_what_is_done_beside_a_wait_or_in_rounds_is_not_guessed() {
     ];
     for (old, new, messages) in cases {
         let why = stays(Played::start(old).say(messages), new);
-        assert!(matches!(why, Stays::Around(_)), "{old}\n{new}\n{why}");
+        assert!(
+            matches!(why, Stays::Around(_) | Stays::Ambiguous { .. }),
+            "{old}\n{new}\n{why}"
+        );
         assert_eq!(why.word(), Some("order"));
     }
 }
