@@ -4,6 +4,7 @@
 //! Guarantees: every record is postcard behind a version byte, so that a later version can tell.
 //! Leaves to others: under which keys they stand (`keys`).
 
+mod isolation;
 mod labels;
 mod meta;
 mod service;
@@ -18,6 +19,7 @@ use vm::reactive::Part;
 use crate::limits::BODY_BYTES_MAX;
 use crate::message::{Body, Message, ProgramId};
 
+pub use isolation::{Allowance, ControlRecord, Fence, LaneRecord, Quota, QuotaRecord};
 pub use labels::LabelsRecord;
 pub(crate) use meta::Meta;
 pub use meta::ShardIdentity;

@@ -9,6 +9,7 @@ mod access;
 mod cluster;
 mod dead_letters;
 mod instances;
+mod isolation;
 mod json;
 mod messages;
 mod past;
@@ -28,6 +29,7 @@ pub use instances::{
     CountPage, CountView, ErrorView, HistoryEvent, HistoryPage, InstancePage, InstanceSummary,
     InstanceView, LineView, OutboxMessage, OutboxPage, QueriedView, StackFrame, StartRequest,
 };
+pub use isolation::{BacklogPage, BacklogView, QuotaLimits, QuotaView, WorkerActionView};
 pub use json::JsonText;
 pub use messages::{Accepted, LeftView, MessageView, Outcome, StoryMessage, StoryView};
 pub use past::{

@@ -28,7 +28,7 @@ use transport_memory::MemoryNetwork;
 
 use crate::access::{Access, AllowList};
 use crate::config::{Config, EMBEDDED};
-use crate::door::{Door, DoorLimits, answer_queries, serve_bus};
+use crate::door::{Door, DoorLimits, answer_queries, balance_quotas, serve_bus};
 use crate::http::{Context, Encryption, Hosts, Server};
 use crate::outgoing::{OutgoingClient, Outside};
 use crate::restoring;
@@ -57,6 +57,7 @@ pub struct Node {
     server: Server,
     bus_door: JoinHandle<()>,
     subscriptions: JoinHandle<()>,
+    quotas: JoinHandle<()>,
     sink: Option<Arc<OtlpSink>>,
     leaving: watch::Sender<bool>,
     // Held as long as the node lives: two nodes on one folder would destroy each other's log.
@@ -129,6 +130,7 @@ impl Node {
         answer_queries(&door);
         let bus_door = serve_bus(&door).await?;
         let subscriptions = serve_subscriptions(&door, &outside);
+        let quotas = balance_quotas(&door);
         // Set once, here.
         let _ = served.set(Arc::clone(&door));
         Ok(Node {
@@ -138,6 +140,7 @@ impl Node {
             server,
             bus_door,
             subscriptions,
+            quotas,
             sink,
             leaving,
             _lock: lock,
@@ -149,6 +152,7 @@ impl Node {
         self.leaving.send_replace(true);
         self.bus_door.abort();
         self.subscriptions.abort();
+        self.quotas.abort();
         if tokio::time::timeout(LEAVE_DEADLINE, self.groups.shutdown())
             .await
             .is_err()
@@ -171,6 +175,7 @@ impl Node {
         self.groups.abort();
         self.bus_door.abort();
         self.subscriptions.abort();
+        self.quotas.abort();
         self.server.abort().await;
     }
 }

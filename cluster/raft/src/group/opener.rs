@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 use transport::span::SpanSink;
 
 use super::Group;
-use super::proposer::{Proposer, ProposerParts};
+use super::proposer::{Pacer, Proposer, ProposerParts};
 use super::timing::Timing;
 use crate::clock::ShardTime;
 use crate::errors::GroupError;
@@ -44,6 +44,8 @@ pub struct Opener {
     pub(crate) spans: Arc<dyn SpanSink>,
     /// What shards may take of the node's memory.
     pub(crate) memory: Arc<Memory>,
+    /// Schedules the background work of all groups of the node.
+    pub(crate) pacer: Arc<Pacer>,
     /// What workers do in the shards that the node leads.
     pub(crate) activity: Arc<Activity>,
 }
@@ -99,6 +101,7 @@ impl Opener {
             observer: Arc::new(CommitSpans::new(Arc::clone(&self.spans))),
             log: self.log.clone(),
             memory: Arc::clone(&self.memory),
+            pacer: Arc::clone(&self.pacer),
         })
     }
 

@@ -138,7 +138,8 @@ pub async fn run(parts: Arc<DriverParts>, mut events: mpsc::UnboundedReceiver<Dr
 async fn go_on(parts: Arc<DriverParts>, more: Arc<Notify>) {
     loop {
         more.notified().await;
-        parts.propose(Command::Continue).await;
+        let command = follow::background(&parts, Command::Continue);
+        parts.propose(command).await;
     }
 }
 

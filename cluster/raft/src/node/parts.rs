@@ -149,6 +149,7 @@ fn opener(config: &Config, ports: &Ports, prepared: &Prepared) -> Opener {
         entropy: Arc::clone(&ports.entropy),
         spans: Arc::clone(&ports.spans),
         memory: Memory::new(config.memory_limits.clone(), Arc::clone(&ports.stores)),
+        pacer: Arc::default(),
         activity: Activity::new(),
     }
 }

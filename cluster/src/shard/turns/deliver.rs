@@ -182,7 +182,7 @@ impl Workers {
             self.outbox
                 .records
                 .progress_at(routed.stamp.id, &instance, Progress::Queued);
-            return self.deliver(routed);
+            return self.deliver_routed(routed);
         }
         self.outbox
             .records

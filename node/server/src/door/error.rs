@@ -201,6 +201,8 @@ impl DoorError {
                 codes::RUNNING => (409, "the instance runs already"),
                 codes::SUPERSEDED => (409, "another deploy has taken its place"),
                 codes::ENDED => (409, "the instance has ended"),
+                codes::WORKER_PAUSED => (409, "the worker is paused"),
+                codes::QUOTA => (429, "the namespace has reached a quota"),
                 codes::KEY_FAILED => (422, "the worker's `key` has no key for the message"),
                 codes::KEY_REUSED => (422, "the idempotency key was used for another request"),
                 codes::OUTCOME_UNKNOWN => (409, "the request is too old to be judged"),

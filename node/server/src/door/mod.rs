@@ -7,6 +7,7 @@
 mod about;
 mod arrivals;
 mod awaited;
+mod backlog;
 mod backup;
 mod bus;
 mod calls;
@@ -26,6 +27,7 @@ mod places;
 mod posted;
 mod programs;
 pub mod questions;
+mod quotas;
 mod reactive;
 mod reading;
 mod reads;
@@ -45,6 +47,7 @@ mod stories;
 mod together;
 mod upgrade;
 mod waits;
+mod workers;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -80,6 +83,7 @@ pub use past::{Past, PastStep, Stretch, Verified};
 pub use places::DoorLimits;
 pub use questions::Shown;
 pub use questions::asking::Consistency;
+pub use quotas::balance_quotas;
 pub use reads::answer_queries;
 pub use recordings::Wanted;
 pub use recovery::Recovery;
@@ -88,6 +92,7 @@ pub use schedules::{Scheduled, ScheduledRuns};
 pub use select::{Row, Select, Selected};
 pub use stories::{Known, Story};
 pub use together::{Group, Stood};
+pub use workers::WorkerAction;
 
 /// How long the door tries to hand a request over before it says that it could not. Longer than any
 /// election, shorter than a client's patience.

@@ -12,13 +12,18 @@ use crate::arguments::{ClientArguments, Output};
 use crate::authority::Authority;
 use crate::client::Client;
 
-pub(super) fn all(config: &Config) -> Vec<Check> {
+/// The address of the node that runs with these settings.
+pub(super) fn url(config: &Config) -> String {
     let secrets = config.secrets.as_deref();
     let scheme = match secrets.and_then(|folder| find(folder, CERTIFICATE)) {
         Some(_) => "https",
         None => "http",
     };
-    let url = format!("{scheme}://{}", reachable(&config.http));
+    format!("{scheme}://{}", reachable(&config.http))
+}
+
+pub(super) fn all(config: &Config) -> Vec<Check> {
+    let url = url(config);
     match view(&url) {
         Ok(view) => {
             let mut checks = vec![serves(config, &view)];
@@ -61,7 +66,7 @@ fn view(url: &str) -> anyhow::Result<ClusterView> {
     client(url)?.get("/cluster")
 }
 
-fn client(url: &str) -> anyhow::Result<Client> {
+pub(super) fn client(url: &str) -> anyhow::Result<Client> {
     Ok(Client::new(&ClientArguments {
         url: url.to_owned(),
         output: Output::Table,

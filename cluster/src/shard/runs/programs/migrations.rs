@@ -52,16 +52,15 @@ impl Workers {
         let from = migrate.after.as_ref();
         let from = from.map_or_else(|| prefix.clone(), |after| successor(&keys::instance(after)));
         let until = prefix_end(&prefix);
-        let page = self
-            .outbox
-            .records
-            .store
-            .scan(&from, until.as_deref(), MOVED_PAGE)?;
-        let is_last = page.len() < MOVED_PAGE;
+        let records = &self.outbox.records;
+        let rows = records.page_rows(MOVED_PAGE);
+        let instructions_max = records.slice.unwrap_or(MOVED_INSTRUCTIONS);
+        let page = records.store.scan(&from, until.as_deref(), rows)?;
+        let is_last = page.len() < rows;
         let (mut moved, mut instructions) = (0, 0);
         let mut last = None;
         for (key, bytes) in page {
-            if instructions > MOVED_INSTRUCTIONS {
+            if instructions > instructions_max {
                 return Ok(Ok(Migrated { moved, next: last }));
             }
             let (bytes, _) = large::whole(&*self.outbox.records.store, &key, bytes)?;
