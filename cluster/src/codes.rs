@@ -87,3 +87,7 @@ pub const BACKUP_GONE: &str = "E-backup-gone";
 pub const SEMANTICS: &str = "E-semantics";
 /// The instance was killed.
 pub const KILLED: &str = "E-killed";
+/// All instances of the worker are paused.
+pub const WORKER_PAUSED: &str = "E-worker-paused";
+/// The namespace has reached one of its quotas.
+pub const QUOTA: &str = "E-quota";

@@ -70,6 +70,14 @@ pub(crate) const PAUSED_SCHEDULE: u8 = b'U';
 pub(crate) const LABELS: u8 = b'X';
 pub(crate) const LABELLED: u8 = b'Y';
 pub(crate) const ANSWERS: u8 = b'Q';
+pub(crate) const ISOLATION: u8 = b'~';
+
+/// Prefixes within [`ISOLATION`].
+pub(crate) const SHARE: [u8; 2] = [ISOLATION, 0];
+pub(crate) const LANES: [u8; 2] = [ISOLATION, 1];
+pub(crate) const LANE_JOBS: [u8; 2] = [ISOLATION, 2];
+pub(crate) const CONTROLS: [u8; 2] = [ISOLATION, 3];
+pub(crate) const QUOTAS: [u8; 2] = [ISOLATION, 4];
 
 pub(crate) const SYSTEM_MEMBER: u8 = b'A';
 pub(crate) const SYSTEM_SHARD: u8 = b'B';
@@ -320,6 +328,16 @@ pub(crate) fn mailbox(slot: u64, number: u64) -> Vec<u8> {
 
 pub(crate) fn queue(number: u64) -> Vec<u8> {
     Key::new(QUEUE).number(number).0
+}
+
+/// A deferred job.
+pub(crate) fn lane_job(lane: u64, number: u64) -> Vec<u8> {
+    Key(LANE_JOBS.to_vec()).number(lane).number(number).0
+}
+
+/// A row of a small table. Rows are in no meaningful order.
+pub(crate) fn row<K: Serialize>(table: [u8; 2], key: &K) -> Vec<u8> {
+    Key(table.to_vec()).bytes(&encode_record(key)).0
 }
 
 pub(crate) fn outbound(target: ShardId, incarnation: Incarnation) -> Vec<u8> {

@@ -69,6 +69,10 @@ pub struct ShardLimits {
     pub timers_per_command: u64,
 }
 
+/// Instructions that a command spends on jobs under fair scheduling before it defers the rest: about 2 ms of script.
+/// The leader logs this value (`Command::Share`), so changing it needs no new semantics version.
+pub const SHARE_INSTRUCTIONS: u64 = 100_000;
+
 /// Steps of an instance after which what its run is may be kept as a frame: a replay from one takes a few milliseconds.
 pub const FRAME_EVERY: u64 = 256;
 

@@ -9,6 +9,7 @@ mod channels;
 mod dead_letters;
 mod history;
 mod instances;
+mod isolation;
 mod kinds;
 mod labels;
 mod meaning;
@@ -31,6 +32,8 @@ pub(crate) use instances::frame_before;
 pub use instances::{
     InstanceView, frame, history, instance, instances, keeps, next_timer, unconverted,
 };
+pub(crate) use isolation::rows;
+pub use isolation::{Backlog, Usage, UsageCursor, backlogs, quotas, share, stored_bytes, usage};
 pub use kinds::kind;
 pub use labels::{Label, labelled, labels};
 pub use meaning::{limits, semantics};

@@ -18,7 +18,7 @@ mod turns;
 
 use std::sync::Arc;
 
-use transport::{Address, HybridTime, Incarnation, MessageId, ShardId};
+use transport::{Address, HybridTime, Incarnation, MessageId, Namespace, ShardId};
 
 pub use crate::record::ShardIdentity;
 pub use cuts::LackError;
@@ -40,8 +40,9 @@ use crate::keys::{self, decode};
 use crate::limits::{CHANNEL_BATCH_BYTES, ShardLimits};
 use crate::message::Message;
 use crate::query;
-use crate::record::Meta;
+use crate::record::{ControlRecord, LaneRecord, Meta, QuotaRecord};
 use crate::store::{Pair, StateRead, StateStore, StoreError, successor};
+use state::table::Table;
 
 /// Why a shard cannot be opened or go on. Its group stops on this node.
 #[derive(Debug, thiserror::Error)]
@@ -113,6 +114,9 @@ impl Workers {
 pub(crate) struct Outbox {
     pub(crate) records: Records,
     pub(crate) queue: state::queue::RunQueue,
+    pub(crate) lanes: Table<state::lanes::Lane, LaneRecord>,
+    /// Operator controls, by name.
+    pub(crate) controls: Table<Address, ControlRecord>,
     pub(crate) channels: state::channels::Channels,
     pub(crate) lives: Lives,
     pub(crate) programs: runs::programs::Programs,
@@ -123,6 +127,8 @@ impl Outbox {
         let store = &*records.store;
         Ok(Outbox {
             queue: state::queue::RunQueue::load(store)?,
+            lanes: Table::load(store, keys::LANES)?,
+            controls: Table::load(store, keys::CONTROLS)?,
             channels: state::channels::Channels::load(store)?,
             lives: Lives::read(store)?,
             programs: runs::programs::Programs::load(engine, store)?,
@@ -156,6 +162,11 @@ pub(crate) struct Records {
     pub(crate) entropy: [u8; 16],
     /// Instructions of the command.
     pub(crate) spent: u64,
+    /// The budget of a command under fair scheduling; `None` if the run queue is strictly FIFO.
+    pub(crate) share: Option<u64>,
+    /// The budget of the command, if it is a slice of background work.
+    pub(crate) slice: Option<u64>,
+    pub(crate) quotas: Table<Namespace, QuotaRecord>,
     pub(crate) actions: Vec<Action>,
     /// What the command tells calls that get no reply.
     pub(crate) refusals: Vec<Message>,
@@ -213,6 +224,9 @@ impl Records {
             now_ms: meta.time_ms,
             entropy: [0; 16],
             spent: 0,
+            share: query::share(&*store)?,
+            slice: None,
+            quotas: Table::load(&*store, keys::QUOTAS)?,
             actions: Vec::new(),
             refusals: Vec::new(),
             watched: None,
@@ -367,7 +381,7 @@ impl Shard {
         if let Some(at_ms) = self.workers.timers.earliest_ms() {
             actions.push(Action::Timer { at_ms });
         }
-        if !outbox.queue.is_empty() {
+        if outbox.has_runnable_jobs() {
             actions.push(Action::Continue);
         }
         Ok(actions)
@@ -388,6 +402,12 @@ impl Shard {
         if records.semantics > vm::semantics::OLDEST {
             hasher.update(&keys::encode_record(&records.semantics));
         }
+        if let Some(share) = records.share {
+            hasher.update(&keys::encode_record(&share));
+        }
+        outbox.lanes.hash(&mut hasher);
+        outbox.controls.hash(&mut hasher);
+        records.quotas.hash(&mut hasher);
         outbox.channels.hash(&mut hasher);
         outbox.programs.hash(&mut hasher);
         self.workers.services.hash(&mut hasher);
@@ -396,6 +416,12 @@ impl Shard {
             hasher.update(&keys::encode_record(job));
         }
         StateHash(*hasher.finalize().as_bytes())
+    }
+
+    /// Instructions that the last command was charged.
+    #[must_use]
+    pub fn spent(&self) -> u64 {
+        self.workers.outbox.records.spent
     }
 
     /// Which shard this is.

@@ -7,6 +7,7 @@ mod cluster;
 mod dead_letters;
 mod deploy;
 mod first;
+mod isolation;
 mod past;
 mod schedules;
 mod secrets;
@@ -27,6 +28,7 @@ pub use dead_letters::{
 };
 pub use deploy::{DeployArguments, MigrationArguments, RollbackArguments, UndeployArguments};
 pub use first::{DemoArguments, NewArguments};
+pub use isolation::{Limit, QuotaArguments, QuotaCommand};
 pub use past::{
     DebugArguments, ForkArguments, QueryArguments, RecordArguments, ReplayArguments,
     VerifyArguments,
@@ -98,16 +100,19 @@ pub enum Command {
     Send(SendArguments),
     /// Send a message, wait for the worker's reply or result, print it
     Call(CallArguments),
-    /// End an instance
+    /// End an instance, or all instances of a worker
     #[command(after_help = KILL_HELP)]
-    Kill(InstanceArguments),
+    Kill(TargetArguments),
     /// End an instance after its sagas have undone what they did
     #[command(after_help = KILL_HELP)]
     Cancel(CancelArguments),
-    /// Let an instance take nothing until `resume`: what comes waits
-    Pause(InstanceArguments),
-    /// Let an instance go on after `pause`
-    Resume(InstanceArguments),
+    /// Pause an instance, or all instances of a worker; messages queue until `resume`
+    Pause(TargetArguments),
+    /// Resume an instance, or all instances of a worker
+    Resume(TargetArguments),
+    /// Limit the instances, turns per second and stored bytes of a namespace
+    #[command(subcommand)]
+    Quota(QuotaCommand),
     /// Start a new run of an instance in the deployed script, with its state
     #[command(after_help = RESTART_HELP)]
     Restart(InstanceArguments),
@@ -598,6 +603,17 @@ pub struct InstanceArguments {
     #[command(flatten)]
     #[allow(missing_docs)]
     pub client: ClientArguments,
+}
+
+/// Commands that concern one instance, or all instances of a worker.
+#[derive(Debug, Args)]
+pub struct TargetArguments {
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub instance: InstanceArguments,
+    /// All instances of the worker NAME, and its queued messages and starts
+    #[arg(long)]
+    pub all: bool,
 }
 
 /// `troupe get`

@@ -6,6 +6,8 @@
 //!
 //! Variants are only ever appended: their numbers stand in logs.
 
+mod control;
+
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use transport::{Address, Incarnation, MessageId, Namespace, NodeId, ShardId, Stamp};
@@ -16,6 +18,7 @@ use crate::limits::ShardLimits;
 use crate::message::{Body, ProgramId};
 
 pub use super::outcome::{Met, PruneFrom, Taken};
+pub use control::{Control, ControlChange, QuotaChange, Sweep, WorkerAction};
 
 /// One thing for a shard to do.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -82,6 +85,56 @@ pub enum Command {
     Cancel(KillRequest),
     /// An operator steers the schedule of a name, through a door.
     Schedule(ScheduleRequest),
+    /// Schedule fairly from here on: a command runs jobs for this many instructions and defers the rest to lanes.
+    Share(u64),
+    /// A bounded part of background work.
+    Slice(Slice),
+    /// Hold, release, discard or redirect the queued work of workers.
+    Control(Control),
+    /// Set the quota of a namespace, or report its usage in other shards.
+    Quota(QuotaChange),
+}
+
+/// Background work with a budget, which the leader derives from measured apply time.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Slice {
+    /// The budget. The leader's proposer overwrites it.
+    pub instructions: u64,
+    /// The work.
+    pub work: Work,
+}
+
+/// Work that must not delay clients.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Work {
+    /// As [`Command::Continue`].
+    Backlog,
+    /// As [`Command::Migrate`].
+    Migrate(Migrate),
+    /// As [`Command::Prune`].
+    Prune(Prune),
+    /// Pause, resume, cancel or kill instances of one name.
+    Sweep(Box<Sweep>),
+}
+
+impl Command {
+    /// A slice of background work.
+    #[must_use]
+    pub fn slice(work: Work) -> Command {
+        let instructions = crate::limits::SHARE_INSTRUCTIONS;
+        Command::Slice(Slice { instructions, work })
+    }
+
+    /// The same command as a slice, if it is background work. Requires semantics version 4.
+    #[must_use]
+    pub fn sliced(self) -> Command {
+        match self {
+            Command::Continue => Command::slice(Work::Backlog),
+            Command::Migrate(migrate) => Command::slice(Work::Migrate(migrate)),
+            Command::Prune(prune) => Command::slice(Work::Prune(prune)),
+            other => other,
+        }
+    }
 }
 
 /// Where a request entered, counted by the node's door: what makes a retry inside the door known.

@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use transport::{Address, Incarnation, MessageId, RunId, ShardId};
+use transport::{Address, HybridTime, Incarnation, MessageId, RunId, ShardId};
 
 /// The answer to one command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,6 +39,21 @@ pub enum Outcome {
     Wanted(bool),
     /// What one step of a migration did.
     Migrated(Migrated),
+    /// The answer to `Control` and to a sweep.
+    Controlled(Controlled),
+}
+
+/// The result of one step of an operation on all instances of a worker.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Controlled {
+    /// The shard's hybrid time: nothing that it has sent or accepted is later.
+    pub time: HybridTime,
+    /// Deferred jobs of the worker in this shard.
+    pub queued: u64,
+    /// Instances that the step changed.
+    pub instances: u64,
+    /// The last instance that a sweep visited; `None` if it is complete.
+    pub next: Option<Address>,
 }
 
 /// What one step of a migration did.

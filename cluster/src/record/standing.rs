@@ -84,6 +84,13 @@ impl Census {
         Standing::ALL.into_iter().zip(self.0)
     }
 
+    /// How many have not ended.
+    #[must_use]
+    pub fn running(&self) -> u64 {
+        let running = [Standing::Waiting, Standing::Paused, Standing::BackingOff];
+        running.iter().map(|it| self.0[*it as usize - 1]).sum()
+    }
+
     /// Whether there is no instance.
     #[must_use]
     pub fn is_empty(&self) -> bool {

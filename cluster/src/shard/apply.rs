@@ -38,6 +38,7 @@ impl Shard {
         let mut outcomes = Vec::with_capacity(entry.commands.len());
         for command in &entry.commands {
             self.workers.outbox.records.spent = 0;
+            self.workers.outbox.records.slice = None;
             outcomes.push(self.apply_command(command)?);
         }
         self.write();
@@ -89,8 +90,13 @@ impl Shard {
             Command::Schedule(request) => commands::schedule::apply(self, request),
             Command::Restart(request) => commands::restart::apply(self, request),
             Command::Migrate(migrate) => commands::migrate::apply(&mut self.workers, migrate),
+            Command::Share(share) => commands::slice::share(&mut self.workers, *share),
+            Command::Slice(slice) => commands::slice::apply(&mut self.workers, slice),
+            Command::Control(control) => commands::control::apply(&mut self.workers, control),
+            Command::Quota(change) => commands::quota::apply(&mut self.workers, change),
         }?;
         self.workers.tell_refused()?;
+        self.workers.arm_lane_timer();
         self.workers.outbox.records.trim_messages()?;
         Ok(outcome)
     }
@@ -160,6 +166,8 @@ impl Workers {
         let Outbox {
             records,
             queue,
+            lanes,
+            controls,
             channels,
             lives,
             ..
@@ -173,6 +181,9 @@ impl Workers {
         self.counts.write(store);
         self.hot.evict(self.hot_bytes_max);
         queue.write(store);
+        lanes.write(store);
+        controls.write(store);
+        records.quotas.write(store);
         channels.write(store, lives, last_cut, &mut records.actions);
         self.services.write(store);
         self.dispatchers.write(store);
@@ -180,8 +191,8 @@ impl Workers {
         if let Some(at_ms) = self.timers.announced() {
             records.actions.push(Action::Timer { at_ms });
         }
-        if !queue.is_empty() {
-            records.actions.push(Action::Continue);
+        if self.outbox.has_runnable_jobs() {
+            self.outbox.records.actions.push(Action::Continue);
         }
     }
 }

@@ -2,10 +2,12 @@
 //!
 //! Before it: commands. After it: `history`, `runs`. Leaves to others: beginnings and ends of runs.
 
+pub(super) mod admission;
 pub(super) mod deliver;
 pub(super) mod due;
 pub(super) mod effects;
 pub(super) mod events;
+pub(super) mod fairness;
 pub(super) mod idle;
 pub(super) mod jobs;
 pub(super) mod kills;

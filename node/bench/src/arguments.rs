@@ -33,6 +33,9 @@ Examples:
   How long a million running workers take to move to a new program, and what adds wait for meanwhile:
     troupe bench migrate --nodes 1 --workers 1000000
 
+  The latency of one worker beside the migration of another, and beside runaway workers (which write up to 50 MB a second):
+    troupe bench isolation --nodes 1 --workers 100000
+
   Whether cost stays flat as work grows:
     troupe bench workers messages shards --nodes 1
 
@@ -198,6 +201,8 @@ pub enum Work {
     Query,
     /// Adds at a rate, and the same while running workers take a new program: until all have it
     Migrate,
+    /// Adds at a rate: alone, beside the migration of another worker, and beside runaway workers
+    Isolation,
     /// The state of one worker after any of its steps
     Past,
     /// Ever more workers: first messages, adds to any of them, memory, files, a restart

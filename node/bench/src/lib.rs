@@ -34,7 +34,7 @@ pub use report::{Figure, OperationCosts, Ratio, Report, Row, Waits};
 pub use traffic::{Client, Reply};
 
 use futures::future::LocalBoxFuture;
-use mode::{beside, curves, failover, load, migrate, overload, past, start, ways};
+use mode::{beside, curves, failover, isolation, load, migrate, overload, past, start, ways};
 use servers::{Servers, Settings};
 use work::adds::Adds;
 use work::fan_in::FanIn;
@@ -116,12 +116,13 @@ async fn measure(
                 servers.stop()?;
                 of_figures(figures)
             }
-            Work::Failover | Work::Workers => {
+            Work::Failover | Work::Workers | Work::Isolation => {
                 let mut settings = settings.clone();
                 settings.apart = work == Work::Failover && ways::cuts(arguments);
                 let mut servers = Servers::start(&settings).await?;
                 let found = match work {
                     Work::Workers => curves::workers(&mut servers, arguments).await?,
+                    Work::Isolation => isolation::isolation(&servers, arguments).await?,
                     _ => failover::failover(&mut servers, arguments, output).await?,
                 };
                 servers.stop()?;

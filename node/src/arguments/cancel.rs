@@ -10,7 +10,10 @@ pub struct CancelArguments {
     #[command(flatten)]
     #[allow(missing_docs)]
     pub instance: InstanceArguments,
-    /// Wait for its end, and kill it when this time is over: `30s`, `5m`
+    /// All instances of the worker NAME, and its queued messages and starts
+    #[arg(long)]
+    pub all: bool,
+    /// Wait for its end, and kill it when this time is over: `30s`, `5m`. With --all the command does not wait
     #[arg(long, value_name = "TIME", value_parser = duration_ms)]
     pub within: Option<u64>,
 }

@@ -2,6 +2,7 @@
 //! already, or of a node that is named; each with what was found and what to do. It changes nothing but a small file that
 //! it removes.
 
+mod backlog;
 mod cluster;
 mod machine;
 mod secrets;
@@ -75,7 +76,7 @@ impl Check {
 /// The settings cannot be read.
 pub(super) fn run(arguments: &DoctorArguments) -> anyhow::Result<ExitCode> {
     let checks = match &arguments.url {
-        Some(url) => cluster::at(url),
+        Some(url) => [cluster::at(url), backlog::at(url)].concat(),
         None => {
             let config = super::node::settings(&arguments.node)?;
             let mut checks = machine::all(&config);
@@ -85,8 +86,8 @@ pub(super) fn run(arguments: &DoctorArguments) -> anyhow::Result<ExitCode> {
             let node = &arguments.node;
             let says_where = node.http.is_some() || node.config.is_some();
             checks.extend(match url_of_environment()? {
-                Some(url) if !says_where => cluster::at(&url),
-                _ => cluster::all(&config),
+                Some(url) if !says_where => [cluster::at(&url), backlog::at(&url)].concat(),
+                _ => [cluster::all(&config), backlog::at(&cluster::url(&config))].concat(),
             });
             checks
         }

@@ -3,6 +3,7 @@
 
 use api::{Accepted, LeftView};
 
+use super::all_instances;
 use crate::arguments::{InstanceArguments, Output};
 use crate::client::{Client, instance_path};
 use crate::output;
@@ -13,7 +14,9 @@ use crate::output;
 /// There is no such instance, or the cluster cannot be reached.
 pub(super) fn run(arguments: &InstanceArguments) -> anyhow::Result<()> {
     let path = instance_path(&arguments.instance);
-    let accepted: Accepted = Client::new(&arguments.client).delete(&path)?;
+    let accepted = Client::new(&arguments.client).delete(&path);
+    let accepted: Accepted =
+        accepted.map_err(|error| all_instances::suggest(error, "kill", &arguments.instance))?;
     super::send::print(&accepted, arguments.client.output)?;
     if arguments.client.output == Output::Table {
         for left in accepted.left.iter().flat_map(left) {

@@ -8,6 +8,7 @@ use tokio::signal::unix::{SignalKind, signal as on_signal};
 use crate::arguments::{Arguments, Command};
 use crate::output;
 
+mod all_instances;
 mod backup;
 mod bench;
 mod call;
@@ -32,6 +33,7 @@ mod node;
 mod outbox;
 mod past;
 mod pause;
+mod quota;
 mod remedies;
 mod reports;
 mod restart;
@@ -82,10 +84,15 @@ fn carry_out(command: &Command) -> anyhow::Result<ExitCode> {
         Command::Start(arguments) => start::run(arguments)?,
         Command::Send(arguments) => send::run(arguments)?,
         Command::Call(arguments) => call::run(arguments)?,
-        Command::Kill(arguments) => kill::run(arguments)?,
+        Command::Kill(target) if target.all => all_instances::kill(&target.instance)?,
+        Command::Kill(target) => kill::run(&target.instance)?,
+        Command::Cancel(arguments) if arguments.all => all_instances::cancel(arguments)?,
         Command::Cancel(arguments) => cancel::run(arguments)?,
-        Command::Pause(arguments) => pause::run(arguments)?,
-        Command::Resume(arguments) => pause::resume(arguments)?,
+        Command::Pause(target) if target.all => all_instances::pause(&target.instance)?,
+        Command::Pause(target) => pause::run(&target.instance)?,
+        Command::Resume(target) if target.all => all_instances::resume(&target.instance)?,
+        Command::Resume(target) => pause::resume(&target.instance)?,
+        Command::Quota(command) => quota::run(command)?,
         Command::Restart(arguments) => restart::run(arguments)?,
         Command::Doctor(arguments) => return doctor::run(arguments),
         Command::List(arguments) => list::run(arguments)?,

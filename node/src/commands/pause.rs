@@ -3,6 +3,7 @@
 
 use api::InstanceView;
 
+use super::all_instances;
 use crate::arguments::{InstanceArguments, Output};
 use crate::client::{Client, instance_path};
 use crate::output;
@@ -38,7 +39,9 @@ pub(super) fn resume(arguments: &InstanceArguments) -> anyhow::Result<()> {
 
 fn post(arguments: &InstanceArguments, what: &str) -> anyhow::Result<InstanceView> {
     let path = format!("{}/{what}", instance_path(&arguments.instance));
-    let view: InstanceView = Client::new(&arguments.client).post(&path, &(), None)?;
+    let view = Client::new(&arguments.client).post(&path, &(), None);
+    let view: InstanceView =
+        view.map_err(|error| all_instances::suggest(error, what, &arguments.instance))?;
     if arguments.client.output == Output::Json {
         output::json(&view)?;
     }

@@ -183,6 +183,18 @@ fn running_workers_take_a_new_program_beside_adds() {
 }
 
 #[test]
+fn adds_are_measured_beside_a_migration_and_runaway_workers() {
+    let _turn = alone();
+    let more = ["--rate", "20", "--clients", "4", "--shards", "2"];
+    let results = bench(&["isolation"], &more);
+    for beside in ["a migration", "self-send loops", "multiplying children"] {
+        let row = row(&results, &format!("add beside {beside}"));
+        assert_eq!(number(row, "/failed"), 0.0, "{row:#}");
+        assert!(figure(&results, &format!("p99 of adds beside {beside}")) > 0.0);
+    }
+}
+
+#[test]
 fn a_look_at_any_past_state_is_measured() {
     let _turn = alone();
     let results = bench(&["past"], &["--up-to", "600", "--shards", "2"]);

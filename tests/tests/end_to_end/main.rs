@@ -18,6 +18,7 @@ mod external_services;
 mod faults;
 mod guidance;
 mod input;
+mod isolation;
 mod journey;
 mod labels;
 mod membership;

@@ -1,8 +1,11 @@
 //! Puts commands into entries and entries into the log. Gateways, channel pumps and the driver come
 //! before it, the group's raft after it. Guarantees: the commands that arrive while appends are
 //! under way share the next entry, in the order of arrival; every entry is stamped with time and
-//! chance here and nowhere else; each proposal gets its own outcomes. Left to others: trying again
+//! chance here and nowhere else; each proposal gets its own outcomes; a slice of background work is
+//! paced (`pacing`) and has an entry of its own. Left to others: trying again
 //! elsewhere (`rpc`), what commands mean (`cluster`).
+
+mod pacing;
 
 use std::collections::VecDeque;
 use std::marker::PhantomData;
@@ -21,16 +24,26 @@ use crate::log::{Log, LogError};
 use crate::payloads::Claim;
 use crate::ports::{Clock, Entropy};
 use crate::spans::CommitObserver;
-use crate::state_machine::machine::Protocol;
+use crate::state_machine::machine::{Background, Cost, Protocol};
 use crate::state_machine::memory::Memory;
 use crate::types::EntryData;
+use pacing::Meter;
+pub use pacing::Pacer;
+
+/// How often a backlog checks whether the state store has caught up.
+const DISK_POLL: Duration = Duration::from_millis(10);
+
+/// The outcomes of some commands, and the cost of their entry.
+type Answer<P> = Result<(Vec<<P as Protocol>::Outcome>, Cost), ProposeError>;
 
 struct Proposal<P: Protocol> {
     commands: Vec<P::Command>,
     bytes: usize,
     /// The payload that has the commands, on a quorum already: then it has an entry of its own.
     placed: Option<Claim>,
-    answer: oneshot::Sender<Result<Vec<P::Outcome>, ProposeError>>,
+    /// A slice has an entry of its own, so that its cost can be measured.
+    is_slice: bool,
+    answer: oneshot::Sender<Answer<P>>,
 }
 
 /// Takes proposals for one group. Clones share the queue.
@@ -39,6 +52,8 @@ pub struct Proposer<P: Protocol> {
     queue: mpsc::Sender<Proposal<P>>,
     limits: Arc<ProposerLimits>,
     memory: Arc<Memory>,
+    pacer: Arc<Pacer>,
+    meter: Arc<Meter>,
     protocol: PhantomData<P>,
 }
 
@@ -49,6 +64,8 @@ impl<P: Protocol> Clone for Proposer<P> {
             queue: self.queue.clone(),
             limits: Arc::clone(&self.limits),
             memory: Arc::clone(&self.memory),
+            pacer: Arc::clone(&self.pacer),
+            meter: Arc::clone(&self.meter),
             protocol: PhantomData,
         }
     }
@@ -72,6 +89,8 @@ pub struct ProposerParts<C> {
     pub log: Log,
     /// Says whether the disk of the state keeps up.
     pub memory: Arc<Memory>,
+    /// Schedules background work.
+    pub pacer: Arc<Pacer>,
 }
 
 impl<P: Protocol> Proposer<P> {
@@ -84,6 +103,8 @@ impl<P: Protocol> Proposer<P> {
             queue,
             limits: Arc::clone(&parts.limits),
             memory: Arc::clone(&parts.memory),
+            pacer: Arc::clone(&parts.pacer),
+            meter: Arc::default(),
             protocol: PhantomData,
         };
         tokio::spawn(make_entries::<P>(parts, proposals));
@@ -96,8 +117,39 @@ impl<P: Protocol> Proposer<P> {
     /// As in `ProposeError`.
     pub async fn propose(
         &self,
-        commands: Vec<P::Command>,
+        mut commands: Vec<P::Command>,
     ) -> Result<Vec<P::Outcome>, ProposeError> {
+        if let Some((kind, _)) = commands.last_mut().and_then(P::slice) {
+            // Boxed, to keep the future of every other proposal small.
+            return Box::pin(self.propose_slice(kind, commands)).await;
+        }
+        if commands.iter().any(P::is_of_client) {
+            self.pacer.note_client();
+        }
+        let (outcomes, cost) = self.enqueue(commands, false).await?;
+        self.meter.note_foreground(cost);
+        Ok(outcomes)
+    }
+
+    async fn propose_slice(
+        &self,
+        kind: Background,
+        mut commands: Vec<P::Command>,
+    ) -> Result<Vec<P::Outcome>, ProposeError> {
+        // Clients are refused while the disk is behind, so a backlog must not keep it there.
+        while kind == Background::Backlog && self.memory.behind().is_some() {
+            tokio::time::sleep(DISK_POLL).await;
+        }
+        let propose = |budget| {
+            if let Some((_, instructions)) = commands.last_mut().and_then(P::slice) {
+                *instructions = budget;
+            }
+            self.enqueue(commands, true)
+        };
+        self.pacer.run(kind, &self.meter, propose).await
+    }
+
+    async fn enqueue(&self, commands: Vec<P::Command>, is_slice: bool) -> Answer<P> {
         let bytes: usize = commands.iter().map(P::size).sum();
         let group = self.group.id();
         if bytes > self.limits.command_bytes_max {
@@ -124,6 +176,7 @@ impl<P: Protocol> Proposer<P> {
             commands,
             bytes,
             placed,
+            is_slice,
             answer,
         };
         match self.queue.try_send(proposal) {
@@ -200,7 +253,7 @@ fn take_batch<P: Protocol>(
         bytes += next.bytes;
         commands += next.commands.len();
         let is_full = bytes > limits.entry_bytes || commands > limits.entry_commands_max;
-        let is_alone = next.placed.is_some();
+        let is_alone = next.placed.is_some() || next.is_slice;
         if (is_full || is_alone) && !batch.is_empty() {
             break;
         }
@@ -222,11 +275,11 @@ async fn append<P: Protocol>(parts: &ProposerParts<P::Command>, batch: Vec<Propo
         commands.extend(proposal.commands);
     }
     match write::<P>(parts, commands, placed).await {
-        Ok(outcomes) => {
+        Ok((outcomes, cost)) => {
             let mut outcomes = outcomes.into_iter();
             for (count, answer) in answers {
                 // Whoever stopped waiting asks again with the same sequence.
-                let _ = answer.send(Ok(outcomes.by_ref().take(count).collect()));
+                let _ = answer.send(Ok((outcomes.by_ref().take(count).collect(), cost)));
             }
         }
         Err(error) => {
@@ -241,7 +294,7 @@ async fn write<P: Protocol>(
     parts: &ProposerParts<P::Command>,
     commands: Vec<P::Command>,
     placed: Option<Claim>,
-) -> Result<Vec<P::Outcome>, ProposeError> {
+) -> Answer<P> {
     let group = parts.group.id();
     if let Err(error @ LogError::DiskFull { .. }) = parts.log.check_accepting() {
         return Err(ProposeError::Full {
@@ -277,5 +330,5 @@ async fn write<P: Protocol>(
             reason: format!("{count} commands got {} outcomes", outcomes.len()),
         });
     }
-    Ok(outcomes)
+    Ok((outcomes, P::cost(&answer)))
 }

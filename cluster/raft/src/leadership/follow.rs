@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use cluster::limits::ShardLimits;
+use cluster::limits::{SHARE_INSTRUCTIONS, ShardLimits};
 use cluster::query::{self, QueryError};
 use cluster::{Command, SystemState};
 
@@ -27,10 +27,22 @@ pub(super) async fn run(parts: Arc<DriverParts>) {
     }
 }
 
+/// Background work as it is to be proposed: as a slice, once all members can apply one.
+pub(super) fn background(parts: &DriverParts, command: Command) -> Command {
+    match parts.router.states.borrow().semantics >= vm::semantics::FOURTH {
+        true => command.sliced(),
+        false => command,
+    }
+}
+
 fn owed(parts: &DriverParts, state: &SystemState) -> Result<Vec<Command>, QueryError> {
     let mut commands = Vec::new();
     if state.cluster.is_some() && state.semantics > query::semantics(&*parts.reader)? {
         commands.push(Command::Follow(state.semantics));
+    }
+    let is_fair = state.cluster.is_some() && state.semantics >= vm::semantics::FOURTH;
+    if is_fair && query::share(&*parts.reader)? != Some(SHARE_INSTRUCTIONS) {
+        commands.push(Command::Share(SHARE_INSTRUCTIONS));
     }
     if let Some(turn) = &parts.limits.turn {
         let current = query::limits(&*parts.reader)?;

@@ -12,7 +12,7 @@ use cluster::outcome::Pruned;
 use cluster::{Command, Outcome, query};
 use tokio::time::Instant;
 
-use super::DriverParts;
+use super::{DriverParts, follow};
 
 /// What is left of the bound after history was forgotten, in percent: not every new step forgets one.
 const KEPT_PERCENT: u64 = 90;
@@ -66,6 +66,7 @@ async fn prune(parts: &DriverParts, part: u64) -> bool {
             floor_steps: parts.limits.history_floor_steps,
             from: from.take(),
         });
+        let command = follow::background(parts, command);
         let pruned = match parts.proposer.propose(vec![command]).await {
             Ok(outcomes) => match outcomes.into_iter().next() {
                 Some(Outcome::Pruned(pruned)) => pruned,

@@ -46,6 +46,28 @@ pub trait Machine: Send + 'static {
     fn state_hash(&mut self) -> Result<[u8; 32], MachineError>;
 }
 
+/// The kinds of work that are applied in slices.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Background {
+    /// Deferred jobs.
+    Backlog,
+    /// An operator's command for all instances of a worker.
+    Sweep,
+    /// Moving instances to a new program.
+    Migration,
+    /// Deleting old history.
+    Pruning,
+}
+
+/// What it took to apply an entry on this node.
+#[derive(Clone, Copy, Debug, Default, serde::Serialize, serde::Deserialize)]
+pub struct Cost {
+    /// Time, in nanoseconds.
+    pub nanos: u64,
+    /// Instructions of its last command.
+    pub instructions: u64,
+}
+
 /// What kind of entries a group takes.
 pub trait Protocol: Send + Sync + 'static {
     /// One thing to do.
@@ -68,4 +90,14 @@ pub trait Protocol: Send + Sync + 'static {
     /// Whether a client asks for it, who can be told to come back. What shards and drivers propose is
     /// never held back for want of room.
     fn is_of_client(command: &Self::Command) -> bool;
+
+    /// The kind and the budget of a slice of background work; `None` for other commands.
+    fn slice(_command: &mut Self::Command) -> Option<(Background, &mut u64)> {
+        None
+    }
+
+    /// The cost of the entry with this answer.
+    fn cost(_answer: &[u8]) -> Cost {
+        Cost::default()
+    }
 }

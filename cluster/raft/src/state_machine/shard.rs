@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use cluster::command::Work;
 use cluster::engine::Engine;
 use cluster::store::{StateReader, StateStore};
 use cluster::{Action, Entry, EntryStamp, Outcome, Shard, ShardIdentity};
@@ -12,7 +13,7 @@ use tokio::sync::mpsc;
 
 use super::agreement::Standing;
 use super::load::Load;
-use super::machine::{Machine, Protocol};
+use super::machine::{Background, Cost, Machine, Protocol};
 use super::memory::{Memory, Share};
 use super::news::{News, NewsBoard};
 use crate::clock::ShardTime;
@@ -212,17 +213,27 @@ impl Machine for ShardMachine {
         // Turns are told only where somebody listens: they cost.
         let observed = self.leading || self.parts.news.is_watched();
         let worker_bytes_max = self.share.worker_bytes_max();
+        let start_nanos = self.parts.clock.monotonic_nanos();
         let shard = self.shard();
         shard.observe(observed);
         shard.keep_hot(worker_bytes_max);
         let applied = shard.apply(index, &entry).map_err(broken)?;
         let (now_ms, worker_bytes) = (shard.time_ms(), shard.hot_bytes());
+        let cost = Cost {
+            instructions: shard.spent(),
+            nanos: self
+                .parts
+                .clock
+                .monotonic_nanos()
+                .saturating_sub(start_nanos),
+        };
         self.share.tell(worker_bytes);
         self.parts.time.observe(now_ms);
         self.take_stand(index, &entry, &applied.outcomes)?;
         self.given.extend(applied.actions);
-        let outcomes = Vec::with_capacity(OUTCOME_BYTES * applied.outcomes.len() + 8);
-        postcard::to_extend(&applied.outcomes, outcomes).map_err(broken)
+        let outcomes = Vec::with_capacity(OUTCOME_BYTES * applied.outcomes.len() + 24);
+        // The answer goes only to this node's proposer, so it may depend on the clock.
+        postcard::to_extend(&(cost, &applied.outcomes), outcomes).map_err(broken)
     }
 
     fn committed(&mut self, _index: u64) {
@@ -275,7 +286,27 @@ impl Protocol for ShardProtocol {
     }
 
     fn outcomes(bytes: &[u8]) -> Result<Vec<Outcome>, String> {
-        postcard::from_bytes(bytes).map_err(|error| error.to_string())
+        let answer = postcard::from_bytes::<(Cost, Vec<Outcome>)>(bytes);
+        answer
+            .map(|(_, outcomes)| outcomes)
+            .map_err(|error| error.to_string())
+    }
+
+    fn cost(answer: &[u8]) -> Cost {
+        postcard::from_bytes(answer).unwrap_or_default()
+    }
+
+    fn slice(command: &mut Command) -> Option<(Background, &mut u64)> {
+        let Command::Slice(slice) = command else {
+            return None;
+        };
+        let kind = match slice.work {
+            Work::Backlog => Background::Backlog,
+            Work::Migrate(_) => Background::Migration,
+            Work::Prune(_) => Background::Pruning,
+            Work::Sweep(_) => Background::Sweep,
+        };
+        Some((kind, &mut slice.instructions))
     }
 
     fn size(command: &Command) -> usize {

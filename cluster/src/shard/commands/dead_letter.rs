@@ -17,6 +17,9 @@ use crate::shard::{Job, Shard, ShardError, Workers};
 pub(crate) fn retry(shard: &mut Shard, request: &DeadLetterRequest) -> Result<Outcome, ShardError> {
     with_letter(shard, request, |workers, letter| {
         let message = Message {
+            stamp: workers
+                .outbox
+                .stamp_after_stop(&letter.message.to, &letter.message.stamp),
             hops: 0,
             intent: match letter.message.intent {
                 Intent::Step(key) => Intent::Repeat(key),

@@ -26,6 +26,13 @@ pub(crate) fn apply(shard: &mut Shard, request: &PauseRequest) -> Result<Outcome
             );
             return Ok(Some(Refusal::new(codes::REACTIVE, message)));
         }
+        if let Some(refusal) = workers
+            .outbox
+            .worker_paused(target)
+            .filter(|_| !request.paused)
+        {
+            return Ok(Some(refusal));
+        }
         workers.pause(target, request.paused)?;
         workers.run_queue()?;
         Ok(None)

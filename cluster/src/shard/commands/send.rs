@@ -10,8 +10,8 @@ use vm::Intent;
 use crate::codes;
 use crate::entries::command::SendRequest;
 use crate::entries::outcome::{Outcome, Refusal};
-use crate::message::{Message, Parcel};
-use crate::shard::{Job, MADE_KEY_PREFIX, Shard, ShardError, Workers};
+use crate::message::Message;
+use crate::shard::{MADE_KEY_PREFIX, Shard, ShardError, Workers};
 
 pub(crate) fn apply(shard: &mut Shard, request: &SendRequest) -> Result<Outcome, ShardError> {
     take(shard, request, true, Intent::Tell)
@@ -35,7 +35,11 @@ fn take(
 ) -> Result<Outcome, ShardError> {
     shard.request(&request.door, &request.to, |workers| {
         workers.outbox.records.tell_watched(is_told);
-        if let Some(refusal) = workers.outbox.busy() {
+        let outbox = &workers.outbox;
+        let busy = outbox.busy().or_else(|| outbox.worker_busy(&request.to));
+        // A publisher on the bus would not see the refusal, so its message waits for the quota instead.
+        let over_quota = || outbox.over_quota(&request.to).filter(|_| is_told);
+        if let Some(refusal) = busy.or_else(over_quota) {
             return Ok(Some(refusal));
         }
         if let Some(refusal) = workers.mailbox_busy(&request.to)? {
@@ -57,16 +61,18 @@ fn take(
                 ),
             )));
         }
-        workers.outbox.push(Job::Parcel(Parcel::Message(Message {
-            stamp: request.door.stamp.clone(),
+        let stamp = workers
+            .outbox
+            .stamp_after_stop(&request.to, &request.door.stamp);
+        workers.accept(Message {
+            stamp,
             from: request.from.clone(),
             to: request.to.clone(),
             program: None,
             hops: 0,
             body: request.body.clone(),
             intent,
-        })));
-        workers.run_queue()?;
+        })?;
         Ok(None)
     })
 }

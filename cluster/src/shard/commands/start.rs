@@ -16,7 +16,10 @@ use crate::shard::{Job, MADE_KEY_PREFIX, Shard, ShardError, StartedBy, Workers, 
 
 pub(crate) fn apply(shard: &mut Shard, request: &StartRequest) -> Result<Outcome, ShardError> {
     shard.request(&request.door, &request.to, |workers| {
-        if let Some(refusal) = workers.outbox.busy() {
+        let (outbox, to) = (&workers.outbox, &request.to);
+        let busy = outbox.busy().or_else(|| outbox.worker_busy(to));
+        let held = || outbox.worker_paused(to).or_else(|| outbox.over_quota(to));
+        if let Some(refusal) = busy.or_else(held) {
             return Ok(Some(refusal));
         }
         let bodies = [&request.config, &request.message];
@@ -93,7 +96,12 @@ fn start(
     instance: &Address,
     program: ProgramId,
 ) -> Result<Option<Refusal>, ShardError> {
-    let stamp = request.door.stamp.clone();
+    let stamp = workers
+        .outbox
+        .stamp_after_stop(instance, &request.door.stamp);
+    if let Some(failure) = workers.start_obstacle(instance, &stamp)? {
+        return Ok(Some(Refusal::new(&failure.code, failure.message)));
+    }
     let message = request.message.clone().map(|body| Message {
         stamp: stamp.caused(MessageId::first_of(stamp.id), workers.outbox.records.tick()),
         from: None,

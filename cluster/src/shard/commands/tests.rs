@@ -14,6 +14,7 @@ mod frames;
 mod gates;
 mod history;
 mod hosting;
+mod isolation;
 mod lives;
 mod migrations;
 mod next_runs;

@@ -64,6 +64,10 @@ impl Records {
         let bytes = keys::encode_step(&history, done.at);
         record.chain = linked(&record.chain, keys::HISTORY, &bytes);
         self.meta.history_bytes += step_bytes(&bytes);
+        if let Some(quota) = self.quotas.get_mut(record.address.namespace()) {
+            quota.count_turn(self.now_ms);
+            quota.written_bytes += step_bytes(&bytes);
+        }
         self.store
             .put(&keys::history(record.slot, record.step), bytes);
         let applied = StoredMessage::Applied(record.address.clone(), record.step);

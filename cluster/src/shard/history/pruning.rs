@@ -21,8 +21,8 @@ use crate::store::successor;
 
 /// Timers or instances that one command looks at.
 const PRUNED_PAGE: usize = 512;
-/// Steps that one command forgets.
-const PRUNED_STEPS: u64 = 2048;
+/// Steps that one command forgets, for each row of its page.
+const PRUNED_STEPS_PER_ROW: u64 = 4;
 
 impl Workers {
     /// Goes on with a walk.
@@ -45,13 +45,14 @@ impl Workers {
 
     /// The timers that end the time of ended runs are in the order in which those are to go.
     fn prune_ended(&mut self, prune: &Prune, from: &[u8]) -> Result<Option<PruneFrom>, ShardError> {
+        let rows = self.outbox.records.page_rows(PRUNED_PAGE);
         let from = from.max(&[keys::TIMER]);
         let page = self
             .outbox
             .records
             .store
-            .scan(from, Some(&[keys::TIMER + 1]), PRUNED_PAGE)?;
-        let mut room = PRUNED_STEPS;
+            .scan(from, Some(&[keys::TIMER + 1]), rows)?;
+        let mut room = rows as u64 * PRUNED_STEPS_PER_ROW;
         for (key, bytes) in &page {
             let due = timers::read(key, decode(key, bytes)?);
             if let Some(due) = due.filter(|due| due.kind == TimerKind::Retire) {
@@ -62,9 +63,7 @@ impl Workers {
             }
         }
         Ok(Some(match page.last() {
-            Some((last, _)) if page.len() == PRUNED_PAGE => {
-                PruneFrom::Ended(Bytes::from(successor(last)))
-            }
+            Some((last, _)) if page.len() == rows => PruneFrom::Ended(Bytes::from(successor(last))),
             _ => PruneFrom::Running(Bytes::from_static(&[keys::INSTANCE])),
         }))
     }
@@ -101,13 +100,14 @@ impl Workers {
         prune: &Prune,
         from: &[u8],
     ) -> Result<Option<PruneFrom>, ShardError> {
+        let rows = self.outbox.records.page_rows(PRUNED_PAGE);
         let from = from.max(&[keys::INSTANCE]);
-        let page =
-            self.outbox
-                .records
-                .store
-                .scan(from, Some(&[keys::INSTANCE + 1]), PRUNED_PAGE)?;
-        let mut room = PRUNED_STEPS;
+        let page = self
+            .outbox
+            .records
+            .store
+            .scan(from, Some(&[keys::INSTANCE + 1]), rows)?;
+        let mut room = rows as u64 * PRUNED_STEPS_PER_ROW;
         let (count, last) = (page.len(), page.last().map(|(key, _)| key.clone()));
         for (key, bytes) in page {
             let (bytes, _) = large::whole(&*self.outbox.records.store, &key, bytes)?;
@@ -132,7 +132,7 @@ impl Workers {
                 return Ok(Some(PruneFrom::Running(Bytes::from(successor(&key)))));
             }
         }
-        let last = last.filter(|_| count == PRUNED_PAGE);
+        let last = last.filter(|_| count == rows);
         Ok(last.map(|last| PruneFrom::Running(Bytes::from(successor(&last)))))
     }
 }

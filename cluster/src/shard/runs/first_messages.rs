@@ -8,8 +8,9 @@ use vm::Intent;
 
 use crate::codes;
 use crate::engine::WorkerFacts;
+use crate::keys;
 use crate::message::{Body, Message, ProgramId, Spawn};
-use crate::record::{Failure, InstanceRecord, InstanceStatus};
+use crate::record::{Failure, InstanceRecord, InstanceStatus, TurnInput, TurnOutcome};
 use crate::shard::runs::starts::StartedBy;
 use crate::shard::state::hot::{Instance, Place};
 use crate::shard::turns::deliver::is_made;
@@ -21,6 +22,8 @@ struct Last {
     status: InstanceStatus,
     program: ProgramId,
     worker: String,
+    slot: u64,
+    step: u64,
 }
 
 /// Whether a call asks again a worker without a key, which has ended without a reply: that is a run of its own.
@@ -35,6 +38,8 @@ impl Last {
             status: record.status,
             program: record.program,
             worker: record.worker.clone(),
+            slot: record.slot,
+            step: record.step,
         }
     }
 }
@@ -101,6 +106,14 @@ impl Workers {
             }
             _ => {}
         }
+        if self.is_from_killed_run(last, &message)? {
+            let what = format!(
+                "{} was killed or cancelled, and a message that it had sent to itself starts no new run",
+                message.to
+            );
+            let cause = Failure::new(codes::KILLED, what);
+            return self.outbox.records.dead_letter(message, cause, None);
+        }
         let named = message
             .program
             .or_else(|| self.outbox.programs.active(&message.to));
@@ -134,6 +147,29 @@ impl Workers {
         }
     }
 
+    /// Whether a run that was ended from outside had sent this message to itself. Since version 4 that starts no run,
+    /// or no kill could end a loop. A retried dead letter has no hops, and does start one.
+    fn is_from_killed_run(&self, last: &Last, message: &Message) -> Result<bool, ShardError> {
+        let records = &self.outbox.records;
+        let is_own = message.from.as_ref() == Some(&message.to) && message.hops > 0;
+        if !is_own
+            || last.status != InstanceStatus::Killed
+            || records.semantics < vm::semantics::FOURTH
+        {
+            return Ok(false);
+        }
+        let key = keys::history(last.slot, last.step);
+        let Some(bytes) = records.store.get(&key)? else {
+            return Ok(true);
+        };
+        let (step, _) = keys::step(&key, &bytes)?;
+        Ok(match step.input {
+            TurnInput::Kill { from } | TurnInput::Cancel { from } => from != message.from,
+            // A script that ends itself may send itself the first message of its next run.
+            _ => step.outcome != TurnOutcome::Killed,
+        })
+    }
+
     /// A message to an instance that never was.
     pub(in crate::shard) fn deliver_first(&mut self, message: Message) -> Result<(), ShardError> {
         if message.intent == Intent::Existing {
@@ -163,6 +199,12 @@ impl Workers {
         worker: &str,
         number: Option<u64>,
     ) -> Result<(), ShardError> {
+        if let Some(cause) = self.start_obstacle(&message.to, &message.stamp)? {
+            return self.outbox.records.refuse_or_dead_letter(message, cause);
+        }
+        let program = self
+            .outbox
+            .redirected(&message.to, &message.stamp, program)?;
         let known = self
             .outbox
             .programs
@@ -252,7 +294,14 @@ impl Records {
             "{} is {status}, and the message is to start no run",
             message.to
         );
-        let cause = Failure::new(codes::ENDED, what);
+        self.refuse_or_dead_letter(message, Failure::new(codes::ENDED, what))
+    }
+
+    fn refuse_or_dead_letter(
+        &mut self,
+        message: Message,
+        cause: Failure,
+    ) -> Result<(), ShardError> {
         match self.refuse_watched(message.stamp.id, &cause) {
             true => Ok(()),
             false => self.dead_letter(message, cause, None),

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::de::DeserializeOwned;
-use transport::Address;
+use transport::{Address, Namespace};
 
 use crate::keys::{self, decode};
 use crate::large;
@@ -127,6 +127,21 @@ impl Counts {
             *census.of(now) += 1;
         }
         self.changed.insert(name);
+    }
+
+    /// The running instances of a namespace, as of the last write of instances.
+    pub(in crate::shard) fn running_in(&self, namespace: &Namespace) -> u64 {
+        let prefix = keys::censuses_of(namespace);
+        let names = self.names.range(prefix.clone()..);
+        let names = names.take_while(|(key, _)| key.starts_with(&prefix));
+        names.map(|(_, (_, census))| census.running()).sum()
+    }
+
+    /// False if no instance of the name is running or has failed.
+    pub(in crate::shard) fn may_have_live(&self, name: &Address) -> bool {
+        let census = self.names.get(&keys::census(name));
+        let mut census = census.map(|(_, census)| *census).unwrap_or_default();
+        self.counted != Counted::All || census.running() + *census.of(Standing::Failed) > 0
     }
 
     /// Writes what an entry changed.

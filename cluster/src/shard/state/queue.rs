@@ -1,8 +1,7 @@
 //! The run queue: what is to be delivered inside the shard, first in, first out.
 //!
-//! Before it: commands and effects. After it: `jobs`, which runs them until a command's budget is
-//! spent. Guarantees: the order is part of the state; what is left after an entry is stored, and
-//! stored only then. Leaves to others: what a job does.
+//! Guarantees: the order is part of the state; jobs are stored only if an entry leaves them behind. Under fair
+//! scheduling they move to `lanes` instead.
 
 use std::collections::VecDeque;
 
@@ -70,6 +69,31 @@ pub(crate) enum Job {
         /// Of which group of keys.
         group: u64,
     },
+}
+
+impl Job {
+    /// The instance, worker or service whose order the job must keep; `None` for housekeeping.
+    pub(crate) fn target(&self) -> Option<&Address> {
+        match self {
+            Job::Parcel(parcel) => Some(parcel.target()),
+            Job::Wake(target)
+            | Job::Rested(target)
+            | Job::Service(target)
+            | Job::Idle(target)
+            | Job::Tick(target)
+            | Job::Unread(target)
+            | Job::Renew(target)
+            | Job::Timer {
+                instance: target, ..
+            }
+            | Job::Overdue {
+                instance: target, ..
+            }
+            | Job::Gate { gate: target, .. } => Some(target),
+            // Retention must go on while a worker is held: it is what frees storage.
+            Job::Retire { .. } | Job::Count => None,
+        }
+    }
 }
 
 /// The queue.

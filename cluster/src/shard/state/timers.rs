@@ -33,6 +33,8 @@ pub(crate) enum TimerKind {
     Overdue = 8,
     /// The time is over in which a gate counts starts.
     Gate = 9,
+    /// Lanes that were held for a time may run again.
+    Lanes = 16,
 }
 
 /// A timer that is due.
@@ -148,6 +150,7 @@ pub(in crate::shard) fn read(key: &[u8], owner: Address) -> Option<Due> {
         7 => TimerKind::Unread,
         8 => TimerKind::Overdue,
         9 => TimerKind::Gate,
+        16 => TimerKind::Lanes,
         _ => return None,
     };
     Some(Due {

@@ -95,6 +95,8 @@ impl Workers {
                 instance: due.owner,
                 run: due.timer,
             },
+            // The entry that fires it asks the leader to continue with the lanes.
+            TimerKind::Lanes => return Ok(()),
             TimerKind::Worker => {
                 let Some((place, instance)) = self.take(&due.owner)? else {
                     return Ok(());

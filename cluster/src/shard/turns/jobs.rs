@@ -1,8 +1,4 @@
-//! Runs the queue: each command has a budget, and what is left waits for the next command.
-//!
-//! Before it: commands, which push jobs. After it: `deliver` and `turn`.
-//! Guarantees: the budget is counted for a command, never for an entry, so that how commands were
-//! batched changes nothing. Leaves to others: proposing `Continue`.
+//! Dispatches a job to the code that handles its kind. `fairness` decides when a job runs.
 
 use crate::message::Parcel;
 use crate::shard::state::queue::Job;
@@ -15,23 +11,7 @@ impl Outbox {
 }
 
 impl Workers {
-    /// Runs jobs until none is left or the command's budget is spent.
-    pub(crate) fn run_queue(&mut self) -> Result<(), ShardError> {
-        while self.outbox.records.spent < self.outbox.records.limits.command_instructions {
-            let Some(job) = self.outbox.queue.pop(&mut *self.outbox.records.store) else {
-                return Ok(());
-            };
-            self.outbox.records.spent = self
-                .outbox
-                .records
-                .spent
-                .saturating_add(self.outbox.records.limits.delivery_instructions.max(1));
-            self.run_job(job)?;
-        }
-        Ok(())
-    }
-
-    fn run_job(&mut self, job: Job) -> Result<(), ShardError> {
+    pub(in crate::shard) fn run_job(&mut self, job: Job) -> Result<(), ShardError> {
         match job {
             Job::Parcel(parcel) => self.run_parcel(parcel),
             Job::Wake(instance) => self.wake(&instance),

@@ -23,14 +23,14 @@ const CLIENTS: u32 = 64;
 /// Adds after the move, which only the new program counts.
 const AFTER: u64 = 1_000;
 /// How long the move may take.
-const MOVED_WITHIN: Duration = Duration::from_secs(1800);
+pub(super) const MOVED_WITHIN: Duration = Duration::from_secs(1800);
 
 /// The move of all workers.
-struct Move {
+pub(super) struct Move {
     workers: u64,
     moved: u64,
     stayed: u64,
-    took: Duration,
+    pub(super) took: Duration,
 }
 
 /// Measures adds alone, and beside a move of all workers.
@@ -77,7 +77,7 @@ pub(crate) async fn migrate(
     Ok((rows, figures))
 }
 
-async fn move_all(servers: &Servers, workers: u64) -> anyhow::Result<Move> {
+pub(super) async fn move_all(servers: &Servers, workers: u64) -> anyhow::Result<Move> {
     let start = Instant::now();
     let migrated = servers.migrate(NEXT, MOVED_WITHIN).await?;
     let took = start.elapsed();

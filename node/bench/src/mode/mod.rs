@@ -4,6 +4,7 @@
 pub(super) mod beside;
 pub(super) mod curves;
 pub(super) mod failover;
+pub(super) mod isolation;
 pub(super) mod load;
 pub(super) mod migrate;
 pub(super) mod overload;

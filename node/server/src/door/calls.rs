@@ -361,6 +361,7 @@ impl Door {
             | Outcome::Cut(_)
             | Outcome::Wanted(_)
             | Outcome::Migrated(_)
+            | Outcome::Controlled(_)
             | Outcome::ChannelExpectsInCut { .. } => {
                 panic!("a door request is accepted or refused, nothing else")
             }

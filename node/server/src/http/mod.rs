@@ -24,6 +24,7 @@ mod problems;
 mod programs;
 mod queried;
 mod queries;
+mod quotas;
 mod reactive;
 mod recovery;
 mod request;
@@ -35,6 +36,7 @@ mod steps;
 mod stories;
 mod unsaid;
 pub mod views;
+mod workers;
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
@@ -120,7 +122,7 @@ impl Server {
 
 /// What is there in each namespace.
 fn in_namespace(has_rules: bool) -> Routes {
-    of_schedules(of_pasts(of_instances(Routes::new(has_rules))))
+    of_schedules(of_pasts(of_instances(of_isolation(Routes::new(has_rules)))))
         .get("/programs", Need::Read, programs::list)
         .post("/programs", Need::Deploy, programs::deploy)
         .get("/programs/{name}", Need::Read, programs::show)
@@ -167,6 +169,18 @@ fn in_namespace(has_rules: bool) -> Routes {
             Need::Operate,
             dead_letters::discard,
         )
+}
+
+/// Commands for all instances of a worker, and the quota of a namespace.
+fn of_isolation(routes: Routes) -> Routes {
+    routes
+        .post("/workers/{name}/pause", Need::Operate, workers::pause)
+        .post("/workers/{name}/resume", Need::Operate, workers::resume)
+        .post("/workers/{name}/cancel", Need::Operate, workers::cancel)
+        .post("/workers/{name}/kill", Need::Operate, workers::kill)
+        .get("/quota", Need::Read, quotas::show)
+        .post("/quota", Need::Admin, quotas::set)
+        .delete("/quota", Need::Admin, quotas::clear)
 }
 
 /// What is there of each instance.
@@ -281,6 +295,7 @@ fn of_schedules(routes: Routes) -> Routes {
 fn of_cluster(has_rules: bool) -> Routes {
     Routes::new(has_rules)
         .get("/v1/cluster", Need::Status, cluster::show)
+        .get("/v1/cluster/backlog", Need::Status, workers::backlog)
         .post("/v1/cluster/backup", Need::Admin, backup::make)
         .delete("/v1/cluster/backup", Need::Admin, backup::release)
         .post("/v1/cluster/rebalance", Need::Admin, cluster::rebalance)

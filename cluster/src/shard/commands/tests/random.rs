@@ -5,12 +5,16 @@
 use super::*;
 use crate::entries::agreement::Verdict;
 use crate::entries::command::{
+    Control, ControlChange, QuotaChange, Slice, Sweep, Work, WorkerAction,
+};
+use crate::entries::command::{
     Deliver, EffectDone, EffectResult, PauseRequest, Prune, PruneFrom, RestartRequest,
 };
 use crate::entries::outcome::StateHash;
 use crate::keys;
 use crate::limits::ShardLimits;
 use crate::message::{Kill, Message, Parcel};
+use crate::record::Quota;
 
 /// SplitMix64: small, and the same everywhere.
 pub(super) struct Random(pub(super) u64);
@@ -200,8 +204,56 @@ impl Maker {
         door(self.sequence, self.time_ms)
     }
 
+    /// A command of fair scheduling, operator control or quotas.
+    fn isolation(&mut self, random: &mut Random) -> Command {
+        let name = address(random.pick(&NAMES)).without_key();
+        let cancel = WorkerAction::Cancel {
+            within_ms: Some(50),
+        };
+        let action = random.pick(&[
+            WorkerAction::Pause,
+            WorkerAction::Resume,
+            WorkerAction::Kill,
+            cancel,
+        ]);
+        // Few operations, so that fences are also closed and repeated.
+        let stamp = door(random.below(2), self.time_ms).stamp;
+        let instructions = random.below(3000);
+        let slice = |work| Command::Slice(Slice { instructions, work });
+        let control = |change| {
+            let (names, operation) = (vec![name.clone()], stamp.id);
+            Command::Control(Control {
+                names,
+                operation,
+                change,
+            })
+        };
+        match random.below(9) {
+            0 | 1 => Command::Share(random.below(600)),
+            2 | 3 => slice(Work::Backlog),
+            4 => control(action.change()),
+            5 | 6 => control(ControlChange::Close(stamp.time)),
+            7 => slice(Work::Sweep(Box::new(Sweep {
+                name,
+                stamp,
+                action,
+                after: None,
+            }))),
+            _ => {
+                let mut limit = |most| (random.below(3) == 0).then(|| 1 + random.below(most));
+                let quota = Quota {
+                    instances: limit(5),
+                    turns_per_second: limit(10),
+                    stored_bytes: limit(20_000),
+                };
+                Command::Quota(QuotaChange::Set(Namespace::default(), quota))
+            }
+        }
+    }
+
     fn command(&mut self, random: &mut Random) -> Command {
-        let command = match random.below(25) {
+        let command = match random.below(28) {
+            25..=27 => self.isolation(random),
             0..=7 => Command::Send(SendRequest {
                 door: self.door(),
                 to: address(random.pick(&NAMES)),

@@ -12,7 +12,6 @@ use cluster::codes;
 use cluster::command::{Command, Migrate};
 use cluster::message::ProgramId;
 use cluster::outcome::{Migrated, Outcome};
-use futures::future::try_join_all;
 use futures::{StreamExt, TryStreamExt, stream};
 use transport::{Address, Namespace, ShardId};
 use vm::Program;
@@ -69,8 +68,7 @@ struct Way {
 
 type Ways = BTreeMap<ProgramId, Way>;
 
-/// Shards whose instances are moved at a time: as many as a node has threads that apply. With more, each message of a
-/// client waits until all of them have moved some.
+/// Shards whose instances are read or moved at a time. More would take the cores that clients need.
 const SHARDS: usize = 2;
 /// Instances that are restarted at a time.
 const RESTARTS: usize = 16;
@@ -111,16 +109,36 @@ impl Door {
         let mut migrations = Vec::new();
         for each in deployed {
             let workers = each.program.workers();
-            for worker in workers.filter(|worker| !worker.options.reactive) {
-                let name = Address::bare(namespace.clone(), &worker.name)?;
-                let found = self.migrate_worker(&name, &each.program, wishes, dry_run);
-                migrations.extend(found.await?);
-            }
+            let workers = workers.filter(|worker| !worker.options.reactive);
+            let names = workers.map(|worker| Address::bare(namespace.clone(), &worker.name));
+            let names = names.collect::<Result<Vec<Address>, _>>()?;
+            let found = self.migrate_workers(&names, &each.program, wishes, dry_run);
+            migrations.extend(found.await?);
         }
         Ok(migrations)
     }
 
-    pub(super) async fn migrate_worker(
+    /// Migrates the workers of one program.
+    pub(super) async fn migrate_workers(
+        &self,
+        names: &[Address],
+        new: &Program,
+        wishes: &Wishes,
+        dry_run: bool,
+    ) -> Result<Vec<Migration>, DoorError> {
+        if !dry_run {
+            // A queued start has done nothing yet, so it can always move. Children that spawn children would otherwise
+            // keep the old program alive for ever.
+            self.redirect_starts(names, ProgramId(new.hash().0)).await?;
+        }
+        let mut migrations = Vec::new();
+        for name in names {
+            migrations.extend(self.migrate_worker(name, new, wishes, dry_run).await?);
+        }
+        Ok(migrations)
+    }
+
+    async fn migrate_worker(
         &self,
         name: &Address,
         new: &Program,
@@ -220,6 +238,11 @@ impl Door {
                 plans: plans.to_vec(),
                 after,
             });
+            // The shard's leader sizes and paces slices.
+            let command = match self.follows(vm::semantics::FOURTH) {
+                true => command.sliced(),
+                false => command,
+            };
             match self.propose(shard, command).await? {
                 Outcome::Migrated(Migrated { next: None, .. }) => return Ok(()),
                 Outcome::Migrated(Migrated { next, .. }) => after = next,
@@ -231,8 +254,8 @@ impl Door {
 
     /// The running instances of a name by their programs, and with plans what each would do.
     async fn moves(&self, name: &Address, by: Option<&Moves>) -> Result<Found, DoorError> {
-        let shards = self.shards().into_iter();
-        let parts = try_join_all(shards.map(|shard| self.moves_in(shard, name, by))).await?;
+        let parts = stream::iter(self.shards()).map(|shard| self.moves_in(shard, name, by));
+        let parts: Vec<Found> = parts.buffered(SHARDS).try_collect().await?;
         let mut all = Found::default();
         parts.into_iter().for_each(|part| all.add(part));
         Ok(all)

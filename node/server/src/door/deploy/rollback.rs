@@ -43,13 +43,9 @@ impl Door {
         names.insert(0, name.without_key());
         let mut wishes = wishes.clone();
         wishes.accepted.back = true;
-        let mut migrations = Vec::new();
-        for name in names {
-            migrations.extend(
-                self.migrate_worker(&name, &program, &wishes, dry_run)
-                    .await?,
-            );
-        }
+        let migrations = self
+            .migrate_workers(&names, &program, &wishes, dry_run)
+            .await?;
         Ok((program, migrations))
     }
 }

@@ -1,0 +1,195 @@
+//! Schedules background work so that clients do not wait for it. Apply cannot reorder entries, so this happens before
+//! they are proposed.
+//!
+//! Guarantees: a slice is sized from the measured apply time of the previous one; only a few slices of a node are in
+//! flight at a time, and shards take turns; while clients are active, maintenance backs off. Measurements only
+//! influence what is proposed, never how an entry is applied.
+
+use std::collections::BTreeMap;
+use std::pin::pin;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+
+use crate::state_machine::machine::{Background, Cost};
+
+/// Apply time of a slice while the node has clients.
+const SLICE: Duration = Duration::from_millis(2);
+/// Apply time of a slice otherwise. Longer slices need fewer commits.
+const LONG_SLICE: Duration = Duration::from_millis(10);
+/// How long after its last client request a node still counts as having clients.
+const CLIENTS_LINGER: Duration = Duration::from_secs(1);
+/// Slices of backlogs in flight on a node: enough to keep two apply threads busy during commits.
+const BACKLOG_SLICES: usize = 4;
+/// Slices of maintenance in flight on a node.
+const MAINTENANCE_SLICES: usize = 2;
+/// After this long a slice no longer counts as in flight, so a shard without a quorum cannot block the others.
+const IN_FLIGHT_MAX: Duration = Duration::from_millis(200);
+/// Bounds of a slice in instructions, and its size before anything is measured.
+const INSTRUCTIONS_MIN: u64 = 4_000;
+const INSTRUCTIONS_MAX: u64 = 2_000_000;
+const INSTRUCTIONS_FIRST: u64 = 20_000;
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// What the groups of a node share.
+pub struct Pacer {
+    backlogs: Semaphore,
+    maintenance: Semaphore,
+    last_client: Mutex<Option<Instant>>,
+}
+
+impl Default for Pacer {
+    fn default() -> Self {
+        Self {
+            backlogs: Semaphore::new(BACKLOG_SLICES),
+            maintenance: Semaphore::new(MAINTENANCE_SLICES),
+            last_client: Mutex::new(None),
+        }
+    }
+}
+
+impl Pacer {
+    pub(super) fn note_client(&self) {
+        *lock(&self.last_client) = Some(Instant::now());
+    }
+
+    fn has_clients(&self) -> bool {
+        lock(&self.last_client).is_some_and(|at| at.elapsed() < CLIENTS_LINGER)
+    }
+
+    /// Waits for a slot, then runs `propose` with the budget of the slice.
+    pub(super) async fn run<T, E, F>(
+        &self,
+        kind: Background,
+        meter: &Meter,
+        propose: impl FnOnce(u64) -> F,
+    ) -> Result<T, E>
+    where
+        F: Future<Output = Result<(T, Cost), E>>,
+    {
+        let slots = match kind {
+            Background::Backlog | Background::Sweep => &self.backlogs,
+            Background::Migration | Background::Pruning => &self.maintenance,
+        };
+        // The semaphores are never closed.
+        let slot = slots.acquire().await;
+        let instructions = meter.budget(kind, self.has_clients());
+        let mut proposed = pin!(propose(instructions));
+        let (answer, cost) = match tokio::time::timeout(IN_FLIGHT_MAX, &mut proposed).await {
+            Ok(result) => result?,
+            Err(_) => {
+                drop(slot);
+                proposed.await?
+            }
+        };
+        lock(&meter.0).last.insert(kind, cost);
+        if matches!(kind, Background::Migration | Background::Pruning) && self.has_clients() {
+            // Leaves two thirds of the thread to clients.
+            let backoff = Duration::from_nanos(cost.nanos.saturating_mul(2));
+            tokio::time::sleep(backoff.min(IN_FLIGHT_MAX)).await;
+        }
+        Ok(answer)
+    }
+}
+
+/// The measurements of one group.
+#[derive(Default)]
+pub(super) struct Meter(Mutex<Measurements>);
+
+#[derive(Default)]
+struct Measurements {
+    /// The last slice of each kind.
+    last: BTreeMap<Background, Cost>,
+    /// Apply time of the last entry that was not a slice, unless a slice of the backlog has followed it.
+    foreground: Duration,
+}
+
+impl Meter {
+    pub(super) fn note_foreground(&self, cost: Cost) {
+        lock(&self.0).foreground = Duration::from_nanos(cost.nanos);
+    }
+
+    fn budget(&self, kind: Background, has_clients: bool) -> u64 {
+        let mut measured = lock(&self.0);
+        let mut target = if has_clients { SLICE } else { LONG_SLICE };
+        if kind == Background::Backlog {
+            // Under heavy load a backlog gets as much time as the entries that feed it, or it would never shrink.
+            target = std::mem::take(&mut measured.foreground).clamp(target, LONG_SLICE);
+        }
+        let Some(last) = measured.last.get(&kind) else {
+            return INSTRUCTIONS_FIRST;
+        };
+        let fitting =
+            u128::from(last.instructions) * target.as_nanos() / u128::from(last.nanos.max(1));
+        // Grow gradually: the next jobs may cost more per instruction than the last ones did.
+        let most = last
+            .instructions
+            .saturating_mul(2)
+            .clamp(INSTRUCTIONS_FIRST, INSTRUCTIONS_MAX);
+        u64::try_from(fitting)
+            .unwrap_or(most)
+            .clamp(INSTRUCTIONS_MIN, most)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Runs a slice whose instructions take 40 ns each, and returns its apply time.
+    async fn slice(pacer: &Pacer, meter: &Meter, kind: Background) -> Duration {
+        let propose = |instructions: u64| async move {
+            let nanos = instructions * 40;
+            let cost = Cost {
+                nanos,
+                instructions,
+            };
+            Ok::<_, ()>((Duration::from_nanos(nanos), cost))
+        };
+        pacer.run(kind, meter, propose).await.unwrap()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn slices_grow_on_an_idle_node_and_shrink_for_the_first_client() {
+        let (pacer, meter) = (Pacer::default(), Meter::default());
+        for _ in 0..8 {
+            slice(&pacer, &meter, Background::Backlog).await;
+        }
+        assert_eq!(slice(&pacer, &meter, Background::Backlog).await, LONG_SLICE);
+        pacer.note_client();
+        assert_eq!(slice(&pacer, &meter, Background::Backlog).await, SLICE);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_migration_backs_off_only_while_there_are_clients() {
+        let (pacer, meter) = (Pacer::default(), Meter::default());
+        let start = Instant::now();
+        slice(&pacer, &meter, Background::Migration).await;
+        assert_eq!(start.elapsed(), Duration::ZERO);
+        pacer.note_client();
+        let applied = slice(&pacer, &meter, Background::Migration).await;
+        assert!(start.elapsed() >= 2 * applied);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn shards_without_a_quorum_do_not_block_the_others() {
+        let (pacer, meter) = (Pacer::default(), Meter::default());
+        let never = |_| std::future::pending::<Result<((), Cost), ()>>();
+        let stuck = (0..BACKLOG_SLICES).map(|_| pacer.run(Background::Backlog, &meter, never));
+        let start = Instant::now();
+        tokio::select! {
+            biased;
+            _ = futures::future::join_all(stuck) => unreachable!("these never commit"),
+            _ = slice(&pacer, &meter, Background::Backlog) => {}
+        }
+        assert!(
+            start.elapsed() >= IN_FLIGHT_MAX,
+            "it had to wait for a slot"
+        );
+    }
+}

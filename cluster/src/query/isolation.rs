@@ -1,0 +1,201 @@
+//! Reads backlogs by worker, and the quotas and usage of namespaces.
+
+use std::collections::BTreeMap;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use transport::{Address, Namespace};
+
+use super::census::backlog;
+use crate::keys::{self, QueryError, decode};
+use crate::large;
+use crate::limits::{PAGE_BYTES_MAX, PAGE_ROWS_MAX};
+use crate::record::{Census, ControlRecord, InstanceRecord, LaneRecord, QuotaRecord};
+use crate::store::{Pair, StateRead, prefix_end, successor};
+
+/// Rows that one call of [`stored_bytes`] reads from one range.
+const MEASURED_ROWS: usize = 256;
+
+/// Ranges that one call of [`stored_bytes`] reads.
+const MEASURED_RANGES: usize = 128;
+
+/// The work that waits for one name in one shard.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Backlog {
+    /// Its deferred jobs.
+    pub lane: Option<LaneRecord>,
+    /// Messages in the mailboxes of its instances.
+    pub mailbox: u64,
+    /// Whether all its instances are paused.
+    pub is_paused: bool,
+}
+
+/// What a namespace uses in one shard, as far as that is known without a scan.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Usage {
+    /// Its quota, if it has one.
+    pub record: Option<QuotaRecord>,
+    /// Its running instances.
+    pub instances: u64,
+}
+
+/// Where [`stored_bytes`] continues.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct UsageCursor {
+    /// The first key of an instance that has not been measured completely.
+    instance: Vec<u8>,
+    /// The first key of that instance's data that has not been measured; empty if none has.
+    data: Vec<u8>,
+}
+
+/// All values under a prefix.
+fn values<T: DeserializeOwned>(
+    reader: &dyn StateRead,
+    prefix: &[u8],
+) -> Result<Vec<T>, QueryError> {
+    let (mut from, until) = (prefix.to_vec(), prefix_end(prefix));
+    let mut values = Vec::new();
+    loop {
+        let page = reader.scan(&from, until.as_deref(), PAGE_ROWS_MAX)?;
+        for (key, bytes) in &page {
+            values.push(decode(key, bytes)?);
+        }
+        match page.last() {
+            Some((key, _)) if page.len() == PAGE_ROWS_MAX => from = successor(key),
+            _ => return Ok(values),
+        }
+    }
+}
+
+/// All rows of a small table.
+pub(crate) fn rows<K: DeserializeOwned, V: DeserializeOwned>(
+    reader: &dyn StateRead,
+    table: [u8; 2],
+) -> Result<Vec<(K, V)>, QueryError> {
+    values(reader, &table)
+}
+
+fn lanes(
+    reader: &dyn StateRead,
+) -> Result<impl Iterator<Item = (Address, LaneRecord)>, QueryError> {
+    let lanes = rows::<Option<Address>, LaneRecord>(reader, keys::LANES)?.into_iter();
+    Ok(lanes.filter_map(|(name, lane)| Some((name?, lane))))
+}
+
+/// The budget of a command under fair scheduling; `None` if the shard does not schedule fairly.
+///
+/// # Errors
+/// The store's, or a corrupt record.
+pub fn share(reader: &dyn StateRead) -> Result<Option<u64>, QueryError> {
+    let bytes = reader.get(&keys::SHARE)?;
+    bytes.map(|bytes| decode(&keys::SHARE, &bytes)).transpose()
+}
+
+/// The names that have a backlog or are paused.
+///
+/// # Errors
+/// The store's, or a corrupt record.
+pub fn backlogs(reader: &dyn StateRead) -> Result<BTreeMap<Address, Backlog>, QueryError> {
+    let mut all = BTreeMap::<Address, Backlog>::new();
+    for (name, lane) in lanes(reader)? {
+        all.entry(name).or_default().lane = Some(lane);
+    }
+    for (name, messages) in backlog(reader)? {
+        all.entry(name).or_default().mailbox = messages;
+    }
+    for (name, control) in rows::<Address, ControlRecord>(reader, keys::CONTROLS)? {
+        if control.is_paused {
+            all.entry(name).or_default().is_paused = true;
+        }
+    }
+    Ok(all)
+}
+
+/// The namespaces that have a quota.
+///
+/// # Errors
+/// The store's, or a corrupt record.
+pub fn quotas(reader: &dyn StateRead) -> Result<Vec<(Namespace, QuotaRecord)>, QueryError> {
+    rows(reader, keys::QUOTAS)
+}
+
+/// The quota and the running instances of a namespace.
+///
+/// # Errors
+/// The store's, or a corrupt record.
+pub fn usage(reader: &dyn StateRead, namespace: &Namespace) -> Result<Usage, QueryError> {
+    let key = keys::row(keys::QUOTAS, namespace);
+    let row = reader
+        .get(&key)?
+        .map(|bytes| decode::<(Namespace, QuotaRecord)>(&key, &bytes));
+    let names = values::<(Address, Census)>(reader, &keys::censuses_of(namespace))?;
+    Ok(Usage {
+        record: row.transpose()?.map(|(_, record)| record),
+        instances: names.iter().map(|(_, census)| census.running()).sum(),
+    })
+}
+
+/// Measures a bounded part of what a namespace stores: deferred jobs, and instances with their frames, mailboxes,
+/// history and output. Returns the bytes, and a cursor unless the measurement is complete.
+///
+/// # Errors
+/// The store's, or a corrupt record.
+pub fn stored_bytes(
+    reader: &dyn StateRead,
+    namespace: &Namespace,
+    cursor: Option<&UsageCursor>,
+) -> Result<(u64, Option<UsageCursor>), QueryError> {
+    let prefix = keys::instances_of(namespace);
+    let until = prefix_end(&prefix);
+    let mut bytes = 0;
+    let mut cursor = match cursor {
+        Some(cursor) => cursor.clone(),
+        None => {
+            let lanes = lanes(reader)?.filter(|(name, _)| name.namespace() == namespace);
+            bytes = lanes.map(|(_, lane)| lane.bytes).sum();
+            UsageCursor {
+                instance: prefix,
+                data: Vec::new(),
+            }
+        }
+    };
+    for _ in 0..MEASURED_RANGES {
+        let Some((key, value)) = reader.scan(&cursor.instance, until.as_deref(), 1)?.pop() else {
+            return Ok((bytes, None));
+        };
+        let (value, _) = large::whole(reader, &key, value)?;
+        let record: InstanceRecord = decode(&key, &value)?;
+        if cursor.data.is_empty() || cursor.instance != key {
+            cursor.data.clear();
+            bytes += (key.len() + value.len()) as u64;
+        }
+        let page = next_data(reader, record.slot, &cursor.data)?;
+        bytes += page
+            .iter()
+            .map(|(key, value)| (key.len() + value.len()) as u64)
+            .sum::<u64>();
+        (cursor.instance, cursor.data) = match page.last() {
+            Some((last, _)) => (key.to_vec(), successor(last)),
+            None => (successor(&key), Vec::new()),
+        };
+        if bytes >= PAGE_BYTES_MAX as u64 {
+            break;
+        }
+    }
+    Ok((bytes, Some(cursor)))
+}
+
+/// The next rows of an instance's data from a key on; empty if there are no more.
+fn next_data(reader: &dyn StateRead, slot: u64, from: &[u8]) -> Result<Vec<Pair>, QueryError> {
+    // In the order of their families, so that one key says how far the walk has come.
+    for key in [keys::frame, keys::mailbox, keys::history, keys::output] {
+        let (first, end) = (key(slot, 0), key(slot, u64::MAX));
+        if from < end.as_slice() {
+            let page = super::page(reader, from.max(&first), Some(&end), MEASURED_ROWS)?;
+            if !page.is_empty() {
+                return Ok(page);
+            }
+        }
+    }
+    Ok(Vec::new())
+}

@@ -1,0 +1,155 @@
+//! Stored records that isolate workers from each other: lanes of deferred jobs, operator controls, and quotas.
+
+use serde::{Deserialize, Serialize};
+use transport::{Address, HybridTime, MessageId};
+
+use crate::message::ProgramId;
+
+/// The deferred jobs of one name, in order. The jobs themselves are stored under keys of their own.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LaneRecord {
+    /// Part of the keys of its jobs; never reused.
+    pub id: u64,
+    /// The lane with the lowest ticket runs next.
+    pub ticket: u64,
+    /// Number of the oldest job.
+    pub first: u64,
+    /// Number of the next job.
+    pub next: u64,
+    /// Jobs below this number were queued before a kill or cancel. They run despite a quota, to free their space.
+    pub drain_until: u64,
+    /// Encoded size of its jobs.
+    pub bytes: u64,
+    /// Shard time since which it has not been empty, in milliseconds.
+    pub since_ms: u64,
+    /// Whether its last turn was too long to share an entry with other workers.
+    pub has_long_turns: bool,
+    /// Whether any of its jobs was for a worker. Quotas do not hold the lanes of services.
+    pub is_worker: bool,
+    /// The instance that sent the newest message or called the newest child.
+    pub sender: Option<Address>,
+    /// Length of the chain of messages that caused the newest job.
+    pub hops: u32,
+    /// A hash chained over all jobs that were added.
+    pub chain: [u8; 16],
+}
+
+impl LaneRecord {
+    /// The number of queued jobs.
+    #[must_use]
+    pub fn queued(&self) -> u64 {
+        self.next - self.first
+    }
+}
+
+/// What operators have ordered for all instances of a name.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ControlRecord {
+    /// Whether its jobs wait in its lane.
+    pub is_paused: bool,
+    /// The last kill or cancel, and whether instances undo their sagas first.
+    pub stop: Option<Fence<bool>>,
+    /// The last migration, and the program in which older starts begin.
+    pub redirect: Option<Fence<ProgramId>>,
+}
+
+/// Applies to the messages and starts that were created up to a hybrid time, wherever they are by now.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fence<T> {
+    /// The operation that set it.
+    pub operation: MessageId,
+    /// The last time that it covers. While it is open this is the end of a lease, in the future.
+    pub until: HybridTime,
+    /// Whether the operation has yet to report its end.
+    pub is_open: bool,
+    /// What happens to the work that it covers.
+    pub effect: T,
+}
+
+/// Limits of a namespace over all shards. `None` means unlimited.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Quota {
+    /// Running instances.
+    pub instances: Option<u64>,
+    /// Turns per second.
+    pub turns_per_second: Option<u64>,
+    /// Bytes of instances, history, mailboxes, output and deferred jobs, before compression and replication.
+    pub stored_bytes: Option<u64>,
+}
+
+/// What a shard needs to know about the other shards to enforce a quota.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Allowance {
+    /// Running instances in the other shards.
+    pub other_instances: u64,
+    /// Turns that this shard may run per second; `None` until the rate has been divided.
+    pub turns_per_second: Option<u64>,
+    /// Stored bytes in all shards.
+    pub stored_bytes: u64,
+    /// This shard's [`QuotaRecord::written_bytes`] when `stored_bytes` was computed.
+    pub written_bytes: u64,
+}
+
+/// A quota and its usage in one shard.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QuotaRecord {
+    /// The limits.
+    pub quota: Quota,
+    /// The last report on the other shards.
+    pub allowance: Allowance,
+    /// Bytes of history and deferred jobs written since the quota was set. It only grows.
+    pub written_bytes: u64,
+    /// The second of shard time in which the last turn ran.
+    second: u64,
+    /// Turns in that second.
+    turns: u64,
+    /// Turns in the second before it.
+    earlier_turns: u64,
+}
+
+impl QuotaRecord {
+    /// Turns in the second of `now_ms`, and in the second before.
+    #[must_use]
+    pub fn turns_at(&self, now_ms: u64) -> (u64, u64) {
+        match (now_ms / 1000).saturating_sub(self.second) {
+            0 => (self.turns, self.earlier_turns),
+            1 => (0, self.turns),
+            _ => (0, 0),
+        }
+    }
+
+    pub(crate) fn count_turn(&mut self, now_ms: u64) {
+        (self.turns, self.earlier_turns) = self.turns_at(now_ms);
+        self.second = now_ms / 1000;
+        self.turns += 1;
+    }
+
+    /// Turns that this shard may run per second.
+    #[must_use]
+    pub fn turns_max(&self) -> Option<u64> {
+        let limit = self.quota.turns_per_second?;
+        Some(limit.min(self.allowance.turns_per_second.unwrap_or(limit)))
+    }
+
+    /// Whether this shard has used up its turns of the current second.
+    #[must_use]
+    pub fn is_throttled(&self, now_ms: u64) -> bool {
+        let (turns, _) = self.turns_at(now_ms);
+        self.turns_max().is_some_and(|max| turns >= max)
+    }
+
+    /// The last total of all shards plus what this shard has written since.
+    #[must_use]
+    pub fn stored_bytes(&self) -> u64 {
+        let reported = self.allowance.written_bytes;
+        let since = self.written_bytes.saturating_sub(reported);
+        self.allowance.stored_bytes.saturating_add(since)
+    }
+
+    /// Whether the namespace has reached its storage quota.
+    #[must_use]
+    pub fn is_full(&self) -> bool {
+        let limit = self.quota.stored_bytes;
+        limit.is_some_and(|limit| self.stored_bytes() >= limit)
+    }
+}

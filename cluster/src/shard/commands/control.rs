@@ -1,0 +1,216 @@
+//! `Control` and sweeps: one shard's part in pausing, resuming, cancelling or killing all instances of a worker.
+//!
+//! Work for the worker may be in any channel, so a kill takes three steps. Every shard opens a fence, which holds the
+//! worker's jobs. Sweeps end the instances. Then every shard closes the fence at the latest hybrid time that any shard reported.
+//!
+//! Guarantees: every step may be repeated, and does nothing once its operation is closed. A fence that is never closed
+//! expires.
+
+use transport::{Address, HybridTime, MessageId};
+
+use crate::codes;
+use crate::entries::command::{Control, ControlChange, Sweep, WorkerAction};
+use crate::entries::outcome::{Controlled, Outcome, Refusal};
+use crate::keys::{self, decode};
+use crate::large;
+use crate::message::{Cancel, Kill};
+use crate::record::{ControlRecord, Fence, InstanceRecord, InstanceStatus};
+use crate::shard::{Outbox, ShardError, Workers};
+use crate::store::{prefix_end, successor};
+
+/// How long a fence stays open if its gateway fails, in milliseconds.
+const FENCE_LEASE_MS: u64 = 60_000;
+
+/// Instances that one sweep visits at most.
+const SWEEP_ROWS: usize = 1024;
+
+pub(crate) fn apply(workers: &mut Workers, control: &Control) -> Result<Outcome, ShardError> {
+    let outbox = &mut workers.outbox;
+    for name in &control.names {
+        let serving = outbox.programs.serving(&*outbox.records.store, name)?;
+        let acts = matches!(
+            control.change,
+            ControlChange::Pause | ControlChange::Stop { .. }
+        );
+        if acts && serving.is_some_and(|(_, _, facts)| facts.reactive) {
+            let message = format!("{name} is a reactive function: it stops when it has no readers");
+            return Ok(Outcome::Refused(Refusal::new(codes::REACTIVE, message)));
+        }
+    }
+    let mut queued = 0;
+    for name in &control.names {
+        change(
+            outbox,
+            &name.without_key(),
+            control.operation,
+            control.change,
+        );
+        queued += outbox.queued_for(name);
+    }
+    workers.run_queue()?;
+    Ok(Outcome::Controlled(Controlled {
+        time: workers.outbox.records.tick(),
+        queued,
+        ..Controlled::default()
+    }))
+}
+
+/// Returns false if the operation was closed before.
+fn change(
+    outbox: &mut Outbox,
+    name: &Address,
+    operation: MessageId,
+    change: ControlChange,
+) -> bool {
+    let records = &mut outbox.records;
+    let now_ms = records.now_ms.max(records.meta.hybrid.millis());
+    let lease = HybridTime::new(now_ms.saturating_add(FENCE_LEASE_MS), 0);
+    let control = outbox
+        .controls
+        .get_or_insert_with(name, ControlRecord::default);
+    let mut drains = false;
+    match change {
+        ControlChange::Pause => control.is_paused = true,
+        ControlChange::Resume => control.is_paused = false,
+        ControlChange::Stop { undoes } => {
+            if !open(&mut control.stop, operation, lease, undoes) {
+                return false;
+            }
+            control.is_paused = false;
+            drains = true;
+        }
+        ControlChange::Redirect(program) => {
+            return open(&mut control.redirect, operation, lease, program);
+        }
+        ControlChange::Close(until) => {
+            drains = close(&mut control.stop, operation, until);
+            close(&mut control.redirect, operation, until);
+            // Whatever this shard creates from now on is outside the fence.
+            records.meta.hybrid = records.meta.hybrid.merge(until, records.now_ms);
+        }
+    }
+    if *control == ControlRecord::default() {
+        outbox.controls.remove(name);
+    }
+    if drains && let Some(lane) = outbox.lanes.get_mut(&Some(name.clone())) {
+        lane.drain_until = lane.next;
+    }
+    true
+}
+
+fn open<T>(
+    fence: &mut Option<Fence<T>>,
+    operation: MessageId,
+    until: HybridTime,
+    effect: T,
+) -> bool {
+    if fence
+        .as_ref()
+        .is_some_and(|it| it.operation == operation && !it.is_open)
+    {
+        return false;
+    }
+    *fence = Some(Fence {
+        operation,
+        until,
+        is_open: true,
+        effect,
+    });
+    true
+}
+
+fn close<T>(fence: &mut Option<Fence<T>>, operation: MessageId, until: HybridTime) -> bool {
+    let Some(fence) = fence
+        .as_mut()
+        .filter(|it| it.operation == operation && it.is_open)
+    else {
+        return false;
+    };
+    (fence.until, fence.is_open) = (until, false);
+    true
+}
+
+pub(super) fn sweep(workers: &mut Workers, sweep: &Sweep) -> Result<Outcome, ShardError> {
+    let name = sweep.name.without_key();
+    let is_current = match sweep.action.change() {
+        stop @ ControlChange::Stop { .. } => {
+            change(&mut workers.outbox, &name, sweep.stamp.id, stop)
+        }
+        _ => true,
+    };
+    // The scan and the counts must include the changes of this entry.
+    workers.fold();
+    let mut result = Controlled::default();
+    // A runaway worker leaves millions of ended instances, which need no visit.
+    if is_current && workers.counts.may_have_live(&name) {
+        sweep_page(workers, sweep, &mut result)?;
+    }
+    workers.run_queue()?;
+    result.time = workers.outbox.records.tick();
+    Ok(Outcome::Controlled(result))
+}
+
+fn sweep_page(
+    workers: &mut Workers,
+    sweep: &Sweep,
+    result: &mut Controlled,
+) -> Result<(), ShardError> {
+    let records = &workers.outbox.records;
+    let prefix = keys::instance(&sweep.name.without_key());
+    let from = match &sweep.after {
+        Some(after) => successor(&keys::instance(after)),
+        None => prefix.clone(),
+    };
+    let rows = records.page_rows(SWEEP_ROWS);
+    let page = records
+        .store
+        .scan(&from, prefix_end(&prefix).as_deref(), rows)?;
+    let is_last = page.len() < rows;
+    for (key, bytes) in page {
+        let records = &workers.outbox.records;
+        if records.slice.is_some_and(|budget| records.spent > budget) {
+            return Ok(());
+        }
+        let (bytes, _) = large::whole(&*records.store, &key, bytes)?;
+        let stored: InstanceRecord = decode(&key, &bytes)?;
+        result.instances += u64::from(act(workers, sweep, &stored)?);
+        result.next = Some(stored.address);
+    }
+    if is_last {
+        result.next = None;
+    }
+    Ok(())
+}
+
+/// Applies the action to one instance, and returns whether it applies.
+fn act(workers: &mut Workers, sweep: &Sweep, stored: &InstanceRecord) -> Result<bool, ShardError> {
+    let target = &stored.address;
+    let is_live = match (stored.status, sweep.action) {
+        (InstanceStatus::Running, WorkerAction::Pause) => !stored.is_paused,
+        (InstanceStatus::Running, WorkerAction::Resume) => stored.is_paused,
+        (InstanceStatus::Running, _) => true,
+        (InstanceStatus::Failed, WorkerAction::Kill) => workers.keeps_state_of(target)?,
+        _ => false,
+    };
+    if !is_live || workers.computes(target)? {
+        return Ok(false);
+    }
+    let mut kill = || Kill {
+        stamp: workers.outbox.records.own_stamp(Some(&sweep.stamp)),
+        from: None,
+        target: target.clone(),
+    };
+    match sweep.action {
+        WorkerAction::Pause => workers.pause(target, true)?,
+        WorkerAction::Resume => workers.pause(target, false)?,
+        WorkerAction::Cancel { within_ms } => {
+            let kill = kill();
+            workers.cancel_for(Cancel { kill, within_ms })?;
+        }
+        WorkerAction::Kill => {
+            let kill = kill();
+            workers.kill(kill)?;
+        }
+    }
+    Ok(true)
+}

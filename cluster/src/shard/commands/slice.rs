@@ -1,0 +1,33 @@
+//! `Share` and `Slice`: the budgets of fair scheduling.
+//!
+//! Guarantees: budgets come from the log, never from a clock, so all replicas stop at the same job.
+
+use super::{control, migrate, prune};
+use crate::entries::command::{Slice, Work};
+use crate::entries::outcome::Outcome;
+use crate::keys;
+use crate::shard::{ShardError, Workers};
+
+pub(crate) fn share(workers: &mut Workers, instructions: u64) -> Result<Outcome, ShardError> {
+    let (records, instructions) = (&mut workers.outbox.records, instructions.max(1));
+    records.share = Some(instructions);
+    records
+        .store
+        .put(&keys::SHARE, keys::encode_record(&instructions));
+    workers.run_queue()?;
+    Ok(Outcome::Done)
+}
+
+pub(crate) fn apply(workers: &mut Workers, slice: &Slice) -> Result<Outcome, ShardError> {
+    workers.outbox.records.slice = Some(slice.instructions.max(1));
+    let outcome = match &slice.work {
+        Work::Backlog => return workers.run_backlog().map(|()| Outcome::Done),
+        Work::Migrate(page) => migrate::apply(workers, page),
+        Work::Prune(page) => prune::apply(workers, page),
+        Work::Sweep(page) => control::sweep(workers, page),
+    }?;
+    // The budget was spent on the rows of the page.
+    let records = &mut workers.outbox.records;
+    records.spent = records.spent.max(slice.instructions);
+    Ok(outcome)
+}

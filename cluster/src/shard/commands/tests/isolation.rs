@@ -1,0 +1,543 @@
+//! Fair scheduling, commands for all instances of a worker, and quotas.
+
+use super::next_runs::emitted;
+use super::scripts::{self, body, deploy, say, states};
+use super::*;
+use crate::codes;
+use crate::engine::script::ScriptEngine;
+use crate::entries::command::{
+    Control, ControlChange, DeadLetterRequest, Deliver, PauseRequest, QuotaChange, Slice, Sweep,
+    Work, WorkerAction,
+};
+use crate::entries::outcome::Controlled;
+use crate::message::{Message, Parcel};
+use crate::record::{Allowance, Quota, Standing};
+
+const SCRIPT: &str = "
+export const Loop = act(self => whileLoop(() => waitFor(() => true, m => send(self, m))), { key: m => m.key });
+export const Tree = act(() => sequence(() => [spawn(Tree, {}), spawn(Tree, {})]));
+export const Ping = act(() => whileLoop(() => waitFor(() => true, m => send(worker('Pong', 'a'), m))), { key: m => 'a' });
+export const Pong = act(() => whileLoop(() => waitFor(() => true, m => send(worker('Ping', 'a'), m))), { key: m => 'a' });
+export const Log = act(() => withState(() => [], seen => whileLoop(() => waitFor(() => true, m =>
+  modifyState(seen, readState(m, m => all => [...all, m.n]))))), { key: m => m.key });
+export const Slow = act(() => withState(() => 0, n => whileLoop(() => waitFor(() => true, () =>
+  modifyState(n, n => { for (let i = 0; i < 10000; i++) {} return n + 1; })))), { key: m => m.key });
+export const Charge = act((self, { outbox }) => sequence(() => [send(outbox, 'charged'), delay(1000000)]),
+  { limit: { runs: 1 } });
+export const Booking = act((self, { outbox }) => saga(() => sequence(() => [
+  compensate(noop(), sequence(() => [delay(10), send(outbox, 'undone')])), delay(1000000)])));
+export const Payer = act(() => call('Bank', {}, () => noop()));
+export const Parent = act((self, { complete }) => sequence(() => [
+  spawn(Log, {}, () => noop(), { watch: true }),
+  waitFor(m => m.type === 'exit', m => complete(readState(m, m => m.status))),
+]));
+";
+
+/// Ten jobs or so.
+const SHARE: u64 = 2_000;
+
+fn bench() -> Bench {
+    let mut bench = scripts::bench(&[("test.js", SCRIPT)]);
+    bench.apply(vec![
+        Command::Follow(vm::semantics::LATEST),
+        Command::Share(SHARE),
+    ]);
+    bench
+}
+
+fn slice(bench: &mut Bench, work: Work) -> Outcome {
+    let instructions = SHARE;
+    bench.one(Command::Slice(Slice { instructions, work }))
+}
+
+/// Runs at most `slices` slices, and returns whether the shard came to rest.
+fn drain(bench: &mut Bench, slices: usize) -> bool {
+    let is_busy = |bench: &Bench| {
+        bench
+            .shard
+            .rebuild_actions()
+            .unwrap()
+            .contains(&Action::Continue)
+    };
+    for _ in 0..slices {
+        if is_busy(bench) {
+            slice(bench, Work::Backlog);
+        }
+    }
+    !is_busy(bench)
+}
+
+fn controlled(outcome: Outcome) -> Controlled {
+    match outcome {
+        Outcome::Controlled(controlled) => controlled,
+        other => panic!("{other:?}"),
+    }
+}
+
+fn control(
+    bench: &mut Bench,
+    name: &str,
+    operation: MessageId,
+    change: ControlChange,
+) -> Controlled {
+    let names = vec![address(name)];
+    controlled(bench.one(Command::Control(Control {
+        names,
+        operation,
+        change,
+    })))
+}
+
+/// Does what a gateway does, and returns the sweep with the number of instances that it changed.
+fn act(bench: &mut Bench, name: &str, action: WorkerAction) -> (Sweep, u64) {
+    let stamp = bench.door().stamp;
+    let operation = stamp.id;
+    let mut sweep = Sweep {
+        name: address(name),
+        stamp,
+        action,
+        after: None,
+    };
+    control(bench, name, operation, action.change());
+    let mut instances = 0;
+    loop {
+        let page = controlled(slice(bench, Work::Sweep(Box::new(sweep.clone()))));
+        (instances, sweep.after) = (instances + page.instances, page.next);
+        if sweep.after.is_none() {
+            control(bench, name, operation, ControlChange::Close(page.time));
+            return (sweep, instances);
+        }
+    }
+}
+
+fn try_say(bench: &mut Bench, to: &str, json: &str) -> Outcome {
+    let (door, to, body) = (bench.door(), address(to), body(json));
+    bench.one(Command::Send(SendRequest {
+        door,
+        to,
+        from: None,
+        body,
+    }))
+}
+
+fn try_start(bench: &mut Bench, to: &str) -> Outcome {
+    let (door, to) = (bench.door(), address(to));
+    bench.one(Command::Start(StartRequest {
+        door,
+        to,
+        config: None,
+        message: None,
+    }))
+}
+
+fn steps(bench: &Bench, of: &str) -> u64 {
+    bench.view(of).unwrap().step
+}
+
+fn set_quota(bench: &mut Bench, quota: Quota) {
+    bench.one(Command::Quota(QuotaChange::Set(
+        Namespace::default(),
+        quota,
+    )));
+}
+
+#[test]
+fn a_neighbour_runs_at_once_beside_every_kind_of_runaway() {
+    let mut bench = bench();
+    for runaway in ["Loop", "Tree", "Ping"] {
+        say(&mut bench, runaway, r#"{"key":"a"}"#);
+    }
+    for n in 0..20 {
+        assert!(!drain(&mut bench, 3));
+        let receipt = say(&mut bench, "Log", &format!(r#"{{"key":"a","n":{n}}}"#));
+        assert!(matches!(receipt.progress, Progress::Applied { .. }));
+        assert!(bench.shard.spent() < 500, "it ran no job of a runaway");
+    }
+}
+
+#[test]
+fn lanes_take_turns_however_long_they_are() {
+    let mut bench = bench();
+    receipt(try_start(&mut bench, "Tree"));
+    drain(&mut bench, 50);
+    say(&mut bench, "Loop", r#"{"key":"a"}"#);
+    for _ in 0..5 {
+        let before = steps(&bench, "Loop/a");
+        drain(&mut bench, 1);
+        assert!(steps(&bench, "Loop/a") >= before + 3);
+    }
+}
+
+#[test]
+fn long_turns_of_one_entry_are_spread_over_slices() {
+    let mut bench = bench();
+    let mut send = |to: &str| {
+        let (door, to, body) = (bench.door(), address(to), body("{}"));
+        Command::Send(SendRequest {
+            door,
+            to,
+            from: None,
+            body,
+        })
+    };
+    let commands = (0..5).map(|_| send("Slow/a")).collect();
+    bench.apply(commands);
+    assert_eq!(states(&bench, "Slow/a"), ["1"]);
+    assert!(drain(&mut bench, 10));
+    assert_eq!(states(&bench, "Slow/a"), ["5"]);
+}
+
+#[test]
+fn a_backlog_slows_only_the_clients_of_its_worker() {
+    let mut bench = bench();
+    let mut limits = bench.shard.limits().clone();
+    limits.queue_soft = 20;
+    bench.one(Command::Configure(Box::new(limits)));
+    receipt(try_start(&mut bench, "Tree"));
+    drain(&mut bench, 10);
+    assert_eq!(refusal(try_start(&mut bench, "Tree")).code, codes::BUSY);
+    say(&mut bench, "Log/a", r#"{"n":1}"#);
+}
+
+#[test]
+fn a_loop_does_not_survive_the_kill_or_cancel_of_its_instance() {
+    for command in [Command::Kill, Command::Cancel] {
+        let mut bench = bench();
+        say(&mut bench, "Loop", r#"{"key":"a"}"#);
+        let (door, target) = (bench.door(), address("Loop/a"));
+        receipt(bench.one(command(KillRequest { door, target })));
+        assert!(drain(&mut bench, 5));
+        assert_eq!(bench.status("Loop/a"), "killed");
+        assert_eq!(bench.dead(), [codes::KILLED]);
+    }
+}
+
+#[test]
+fn before_version_4_a_loop_revives_its_instance() {
+    let mut bench = scripts::bench(&[("test.js", SCRIPT)]);
+    let mut limits = bench.shard.limits().clone();
+    limits.command_instructions = SHARE;
+    bench.apply(vec![
+        Command::Follow(vm::semantics::THIRD),
+        Command::Configure(Box::new(limits)),
+    ]);
+    say(&mut bench, "Loop", r#"{"key":"a"}"#);
+    receipt(bench.kill("Loop/a"));
+    assert_eq!(bench.status("Loop/a"), "running");
+}
+
+#[test]
+fn stopping_all_instances_ends_every_kind_of_runaway() {
+    for action in [WorkerAction::Kill, WorkerAction::Cancel { within_ms: None }] {
+        for (name, running) in [("Loop", 5), ("Tree", 0), ("Ping", 1)] {
+            let mut bench = bench();
+            for key in 0..5 {
+                say(&mut bench, name, &format!(r#"{{"key":"{key}"}}"#));
+            }
+            assert!(!drain(&mut bench, 10));
+            assert_eq!(act(&mut bench, name, action).1, running, "{name}");
+            bench.reopen(Arc::new(ScriptEngine));
+            assert!(drain(&mut bench, 100), "{name} survives {action:?}");
+            let census = query::census(bench.shard.store(), None, None)
+                .unwrap()
+                .unwrap();
+            assert!(
+                census
+                    .iter()
+                    .all(|(of, it)| of.name() != name || it.running() == 0)
+            );
+        }
+    }
+}
+
+#[test]
+fn stopping_all_instances_gives_no_waiting_run_its_slot() {
+    for action in [WorkerAction::Kill, WorkerAction::Cancel { within_ms: None }] {
+        let mut bench = bench();
+        let keys = (0..6).map(|key| format!("Charge/{key}"));
+        for key in keys.clone() {
+            receipt(try_start(&mut bench, &key));
+        }
+        assert_eq!(act(&mut bench, "Charge", action).1, 6);
+        assert!(drain(&mut bench, 20));
+        assert_eq!(
+            keys.map(|key| emitted(&bench, &key).len()).sum::<usize>(),
+            1
+        );
+    }
+}
+
+#[test]
+fn no_queued_request_is_sent_while_all_instances_are_being_killed() {
+    let mut bench = bench();
+    for key in 10..50 {
+        receipt(try_start(&mut bench, &format!("Payer/{key}")));
+    }
+    let (name, stamp) = (address("Payer"), bench.door().stamp);
+    let sweep = Sweep {
+        name,
+        stamp,
+        action: WorkerAction::Kill,
+        after: None,
+    };
+    let page = controlled(slice(&mut bench, Work::Sweep(Box::new(sweep))));
+    assert!(page.instances > 0 && page.next.is_some());
+    assert!(
+        !bench
+            .last
+            .actions
+            .iter()
+            .any(|action| matches!(action, Action::Ask(_)))
+    );
+    assert!(
+        drain(&mut bench, 0),
+        "the withdrawals wait for the end of the sweep"
+    );
+    act(&mut bench, "Payer", WorkerAction::Kill);
+    assert!(drain(&mut bench, 20));
+    assert!(
+        query::requests_waiting(bench.shard.store())
+            .unwrap()
+            .iter()
+            .all(|(_, open)| *open == 0)
+    );
+}
+
+#[test]
+fn cancelling_all_instances_of_a_paused_worker_undoes_their_sagas() {
+    let mut bench = bench();
+    let keys = ["Booking/a", "Booking/b", "Booking/c"];
+    for key in keys {
+        receipt(try_start(&mut bench, key));
+    }
+    act(&mut bench, "Booking", WorkerAction::Pause);
+    act(
+        &mut bench,
+        "Booking",
+        WorkerAction::Cancel { within_ms: None },
+    );
+    bench.pass(10);
+    assert!(drain(&mut bench, 5));
+    for key in keys {
+        assert_eq!(
+            (bench.status(key), emitted(&bench, key).len()),
+            ("killed", 1)
+        );
+    }
+}
+
+#[test]
+fn a_message_in_flight_is_a_dead_letter_but_new_work_and_retries_run() {
+    let mut bench = bench();
+    say(&mut bench, "Log/a", r#"{"n":1}"#);
+    let in_flight = Parcel::Message(Message {
+        stamp: bench.door().stamp,
+        from: Some(address("Other/x")),
+        to: address("Log/a"),
+        program: None,
+        hops: 1,
+        body: body(r#"{"n":2}"#),
+        intent: vm::Intent::Tell,
+    });
+    let (sweep, _) = act(&mut bench, "Log", WorkerAction::Kill);
+    // The clock of this gateway is behind the fence.
+    say(&mut bench, "Log/a", r#"{"n":3}"#);
+    bench.one(Command::Deliver(Deliver {
+        source: ShardId(1),
+        source_incarnation: Incarnation(1),
+        target_incarnation: Incarnation(1),
+        first: 1,
+        parcels: vec![in_flight.encode().unwrap()],
+    }));
+    assert_eq!(bench.dead(), [codes::KILLED]);
+    let late_repeat = controlled(slice(&mut bench, Work::Sweep(Box::new(sweep))));
+    assert_eq!(late_repeat.instances, 0);
+    let number = query::dead_letters(bench.shard.store(), 0, 1).unwrap()[0].0;
+    let door = bench.door();
+    receipt(bench.one(Command::RetryDeadLetter(DeadLetterRequest { door, number })));
+    assert_eq!(states(&bench, "Log/a"), ["[3,2]"]);
+}
+
+#[test]
+fn the_fence_of_a_gateway_that_failed_expires() {
+    let mut bench = bench();
+    let operation = bench.door().stamp.id;
+    control(&mut bench, "Log", operation, WorkerAction::Kill.change());
+    assert_eq!(
+        refusal(try_say(&mut bench, "Log/a", "{}")).code,
+        codes::BUSY
+    );
+    bench.pass(61_000);
+    say(&mut bench, "Log/a", r#"{"n":1}"#);
+    assert_eq!(states(&bench, "Log/a"), ["[1]"]);
+}
+
+#[test]
+fn a_watching_parent_learns_that_its_queued_child_was_killed() {
+    let mut bench = bench();
+    act(&mut bench, "Log", WorkerAction::Pause);
+    receipt(try_start(&mut bench, "Parent/p"));
+    act(&mut bench, "Log", WorkerAction::Kill);
+    assert!(drain(&mut bench, 5));
+    assert_eq!(
+        bench.view("Parent/p").unwrap().result,
+        Some(body(r#""killed""#))
+    );
+}
+
+#[test]
+fn a_paused_worker_keeps_its_work_in_order_across_a_restart() {
+    let mut bench = bench();
+    say(&mut bench, "Log/a", r#"{"n":0}"#);
+    assert_eq!(act(&mut bench, "Log", WorkerAction::Pause).1, 1);
+    assert_eq!(bench.view("Log/a").unwrap().standing(), Standing::Paused);
+    for (n, to) in [(1, "Log"), (2, "Log/a"), (3, "Log"), (4, "Log/new")] {
+        let receipt = say(&mut bench, to, &format!(r#"{{"key":"a","n":{n}}}"#));
+        assert!(receipt.instance.is_some() && receipt.progress == Progress::Queued);
+    }
+    assert_eq!(
+        refusal(try_start(&mut bench, "Log/b")).code,
+        codes::WORKER_PAUSED
+    );
+    let (door, target) = (bench.door(), address("Log/a"));
+    let resume_one = Command::Pause(PauseRequest {
+        door,
+        target,
+        paused: false,
+    });
+    assert_eq!(refusal(bench.one(resume_one)).code, codes::WORKER_PAUSED);
+    bench.reopen(Arc::new(ScriptEngine));
+    assert!(drain(&mut bench, 0), "a paused lane needs no slices");
+    assert_eq!(bench.status("Log/new"), "none");
+    act(&mut bench, "Log", WorkerAction::Resume);
+    assert!(drain(&mut bench, 5));
+    assert_eq!(states(&bench, "Log/a"), ["[0,1,2,3]"]);
+    assert_eq!(states(&bench, "Log/new"), ["[4]"]);
+}
+
+#[test]
+fn queued_starts_take_the_program_of_a_migration() {
+    let mut bench = bench();
+    receipt(try_start(&mut bench, "Tree"));
+    deploy(
+        &mut bench,
+        "test.js",
+        "export const Tree = act(() => noop());",
+    );
+    assert!(
+        !drain(&mut bench, 10),
+        "a deploy alone changes no queued start"
+    );
+    let to = query::active_program(bench.shard.store(), &Namespace::default(), "Tree");
+    let operation = bench.door().stamp.id;
+    let open = control(
+        &mut bench,
+        "Tree",
+        operation,
+        ControlChange::Redirect(to.unwrap().unwrap()),
+    );
+    control(
+        &mut bench,
+        "Tree",
+        operation,
+        ControlChange::Close(open.time),
+    );
+    assert!(drain(&mut bench, 100));
+}
+
+#[test]
+fn the_quota_of_instances_counts_all_shards_and_refuses_only_new_runs() {
+    let mut bench = bench();
+    set_quota(
+        &mut bench,
+        Quota {
+            instances: Some(3),
+            ..Quota::default()
+        },
+    );
+    let allowance = Allowance {
+        other_instances: 1,
+        ..Allowance::default()
+    };
+    bench.one(Command::Quota(QuotaChange::Allow(
+        Namespace::default(),
+        allowance,
+    )));
+    say(&mut bench, "Log/a", r#"{"n":1}"#);
+    receipt(try_start(&mut bench, "Parent/p"));
+    assert_eq!(
+        bench.view("Parent/p").unwrap().result,
+        Some(body(r#""failed""#))
+    );
+    assert_eq!(bench.dead(), [codes::QUOTA]);
+    say(&mut bench, "Log/b", r#"{"n":1}"#);
+    assert_eq!(
+        refusal(try_say(&mut bench, "Log/c", "{}")).code,
+        codes::QUOTA
+    );
+    assert_eq!(refusal(try_start(&mut bench, "Log/c")).code, codes::QUOTA);
+    say(&mut bench, "Log/a", r#"{"n":2}"#);
+    receipt(bench.kill("Log/b"));
+    receipt(try_start(&mut bench, "Log/c"));
+}
+
+#[test]
+fn the_quota_of_turns_delays_work_to_the_next_second() {
+    let mut bench = bench();
+    set_quota(
+        &mut bench,
+        Quota {
+            turns_per_second: Some(30),
+            ..Quota::default()
+        },
+    );
+    say(&mut bench, "Loop", r#"{"key":"a"}"#);
+    for second in 1..=3 {
+        assert!(drain(&mut bench, 10));
+        assert_eq!(steps(&bench, "Loop/a"), 30 * second);
+        let timer = Action::Timer {
+            at_ms: bench.now_ms + 1000,
+        };
+        assert!(bench.shard.rebuild_actions().unwrap().contains(&timer));
+        let refused = refusal(try_say(&mut bench, "Log/a", "{}"));
+        assert_eq!(
+            (refused.code.as_str(), refused.retry_after_ms),
+            (codes::QUOTA, Some(1000))
+        );
+        bench.pass(1000);
+        assert!(bench.last.actions.contains(&Action::Continue));
+    }
+}
+
+#[test]
+fn the_quota_of_bytes_holds_a_runaway_and_a_kill_still_drains_it() {
+    let mut bench = bench();
+    set_quota(
+        &mut bench,
+        Quota {
+            stored_bytes: Some(50_000),
+            ..Quota::default()
+        },
+    );
+    receipt(try_start(&mut bench, "Tree"));
+    assert!(drain(&mut bench, 100));
+    assert_eq!(
+        refusal(try_say(&mut bench, "Log/a", "{}")).code,
+        codes::QUOTA
+    );
+    let (mut stored, mut cursor) = (0, None);
+    loop {
+        let page = query::stored_bytes(bench.shard.store(), &Namespace::default(), cursor.as_ref());
+        let (bytes, next) = page.unwrap();
+        (stored, cursor) = (stored + bytes, next);
+        if cursor.is_none() {
+            break;
+        }
+    }
+    assert!((25_000..100_000).contains(&stored), "{stored}");
+    act(&mut bench, "Tree", WorkerAction::Kill);
+    assert!(drain(&mut bench, 100));
+    assert!(query::backlogs(bench.shard.store()).unwrap().is_empty());
+    set_quota(&mut bench, Quota::default());
+    say(&mut bench, "Log/a", r#"{"n":1}"#);
+}

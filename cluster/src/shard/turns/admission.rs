@@ -1,0 +1,311 @@
+//! Enforces operator controls and quotas on client requests, queued jobs and new runs.
+//!
+//! Guarantees: a message or start that existed when all instances of its worker were killed or cancelled never starts
+//! a run, and a caller or watching parent learns of that. `commands::control` and `commands::quota` set the rules.
+
+use transport::{Address, Stamp};
+use vm::Intent;
+
+use crate::address::is_gate;
+use crate::codes;
+use crate::engine::exit;
+use crate::entries::outcome::Refusal;
+use crate::message::{Body, Message, Parcel, ProgramId, Spawn};
+use crate::record::{ControlRecord, Failure, Fence, InstanceStatus};
+use crate::shard::state::queue::Job;
+use crate::shard::{Outbox, ShardError, Workers};
+
+/// How long a client should wait after a refusal that is likely to last.
+const RETRY_AFTER_MS: u64 = 1000;
+
+fn retryable(code: &str, message: String, retry_after_ms: u64) -> Refusal {
+    Refusal {
+        retry_after_ms: Some(retry_after_ms),
+        ..Refusal::new(code, message)
+    }
+}
+
+fn stopped(target: &Address) -> Failure {
+    let name = target.name();
+    let message =
+        format!("all instances of {name} were killed or cancelled, with their queued work");
+    Failure::new(codes::KILLED, message)
+}
+
+impl Outbox {
+    fn control(&self, address: &Address) -> Option<&ControlRecord> {
+        if self.controls.is_empty() {
+            return None;
+        }
+        self.controls.get(&address.without_key())
+    }
+
+    /// Whether all instances of the address's worker are paused.
+    pub(crate) fn is_paused(&self, address: &Address) -> bool {
+        self.control(address).is_some_and(|it| it.is_paused)
+    }
+
+    /// Whether a kill or cancel of all instances is in progress.
+    pub(in crate::shard) fn is_stopping(&self, address: &Address) -> bool {
+        let stop = self.control(address).and_then(|it| it.stop.as_ref());
+        stop.is_some_and(|it| it.is_open && self.records.now_ms <= it.until.millis())
+    }
+
+    /// The kill or cancel that covers work with this stamp.
+    fn stop_covering(&self, target: &Address, stamp: &Stamp) -> Option<&Fence<bool>> {
+        let stop = self.control(target)?.stop.as_ref();
+        stop.filter(|stop| stamp.time <= stop.until)
+    }
+
+    /// The stamp of a client's request. It is moved past the last kill, since the gateway's clock may lag.
+    pub(crate) fn stamp_after_stop(&mut self, target: &Address, stamp: &Stamp) -> Stamp {
+        let mut stamp = stamp.clone();
+        if self.stop_covering(target, &stamp).is_some() {
+            stamp.time = self.records.tick();
+        }
+        stamp
+    }
+
+    /// Refuses a client while the worker is being stopped, or has too long a backlog.
+    pub(crate) fn worker_busy(&self, target: &Address) -> Option<Refusal> {
+        let (name, queued) = (target.name(), self.queued_for(target));
+        let message = if self.is_stopping(target) {
+            format!("all instances of {name} are being killed or cancelled; try again later")
+        } else if queued > self.records.limits.queue_soft {
+            let shard = self.records.identity.shard;
+            format!(
+                "{queued} jobs for {name} are queued in shard {shard} (limit `queue_soft`); try again later"
+            )
+        } else {
+            return None;
+        };
+        Some(retryable(codes::BUSY, message, RETRY_AFTER_MS))
+    }
+
+    /// Refuses a request that needs a turn at once while the worker is paused.
+    pub(crate) fn worker_paused(&self, target: &Address) -> Option<Refusal> {
+        self.is_paused(target).then(|| {
+            let name = target.name();
+            let message = format!(
+                "all instances of {name} are paused; run `troupe resume --all {name}` first"
+            );
+            Refusal::new(codes::WORKER_PAUSED, message)
+        })
+    }
+
+    /// Refuses a client while the namespace is at its quota of stored bytes or of turns.
+    pub(crate) fn over_quota(&self, target: &Address) -> Option<Refusal> {
+        let (namespace, now_ms) = (target.namespace(), self.records.now_ms);
+        let record = self.records.quotas.get(namespace)?;
+        if record.is_full() {
+            let (stored, limit) = (record.stored_bytes(), record.quota.stored_bytes?);
+            let message = format!(
+                "namespace {namespace} stores about {stored} bytes and its quota is {limit} (`stored_bytes`); \
+                 raise it with `troupe quota set`, or wait until ended runs expire"
+            );
+            return Some(Refusal::new(codes::QUOTA, message));
+        }
+        let limit = record.quota.turns_per_second?;
+        record.is_throttled(now_ms).then(|| {
+            let message = format!(
+                "namespace {namespace} has used its quota of {limit} turns per second (`turns_per_second`); \
+                 try again later, or raise it with `troupe quota set`"
+            );
+            retryable(codes::QUOTA, message, 1000 - now_ms % 1000)
+        })
+    }
+
+    /// The program in which a start begins: the new one, if a migration has overtaken it.
+    pub(in crate::shard) fn redirected(
+        &mut self,
+        target: &Address,
+        stamp: &Stamp,
+        program: ProgramId,
+    ) -> Result<ProgramId, ShardError> {
+        let fence = self.control(target).and_then(|it| it.redirect.as_ref());
+        let to = fence
+            .filter(|it| stamp.time <= it.until)
+            .map(|it| it.effect);
+        let Some(to) = to.filter(|to| *to != program) else {
+            return Ok(program);
+        };
+        let Ok(old) = self.held(program)? else {
+            return Ok(program);
+        };
+        // Two scripts may each have an unexported child of this name, so the old program must be an earlier version of
+        // the new one: it exported a name that the new one serves now.
+        let is_earlier = self.programs.active_names().any(|(namespace, name)| {
+            namespace == target.namespace()
+                && old.worker(name).is_some_and(|facts| facts.exported)
+                && Address::bare(namespace.clone(), name.as_str())
+                    .is_ok_and(|name| self.programs.active(&name) == Some(to))
+        });
+        Ok(if is_earlier { to } else { program })
+    }
+
+    /// Tells whoever could be waiting for a start that it will not happen.
+    fn reject_spawn(&mut self, spawn: Spawn, cause: Failure) -> Result<(), ShardError> {
+        let notice = Message {
+            stamp: spawn.stamp,
+            from: None,
+            to: spawn.child,
+            program: None,
+            hops: 0,
+            body: Body::default(),
+            intent: Intent::Tell,
+        };
+        let is_killed = cause.code == codes::KILLED;
+        if let Some(watcher) = spawn.watcher {
+            let (status, error) = match is_killed {
+                true => (InstanceStatus::Killed, None),
+                false => (
+                    InstanceStatus::Failed,
+                    Some(exit::error(&cause.clone().into(), true)),
+                ),
+            };
+            let stamp = self.records.own_stamp(Some(&notice.stamp));
+            self.send(Parcel::Message(Message {
+                stamp,
+                from: Some(notice.to.clone()),
+                to: watcher,
+                body: exit::notice(&notice.to, status, None, error),
+                ..notice.clone()
+            }))?;
+        }
+        // Millions of killed children would evict the dead letters of all other workers.
+        match is_killed && spawn.hops > 0 {
+            true => Ok(()),
+            false => self.records.dead_letter(notice, cause, None),
+        }
+    }
+}
+
+impl Workers {
+    /// Why a new run of an instance cannot start. No instance may be taken out of the cache.
+    pub(crate) fn start_obstacle(
+        &mut self,
+        instance: &Address,
+        stamp: &Stamp,
+    ) -> Result<Option<Failure>, ShardError> {
+        if self.outbox.stop_covering(instance, stamp).is_some() {
+            return Ok(Some(stopped(instance)));
+        }
+        let (records, namespace) = (&self.outbox.records, instance.namespace());
+        let Some(record) = records.quotas.get(namespace) else {
+            return Ok(None);
+        };
+        let elsewhere = record.allowance.other_instances;
+        let Some(limit) = record
+            .quota
+            .instances
+            .filter(|_| records.is_home_of(instance))
+        else {
+            return Ok(None);
+        };
+        // The counts include the instances of this entry only once those are written.
+        self.fold();
+        let running = self.counts.running_in(namespace).saturating_add(elsewhere);
+        if running < limit || self.is_running(instance)? == Some(true) {
+            return Ok(None);
+        }
+        let message = format!(
+            "{instance} cannot start: namespace {namespace} has {running} running instances and its quota is \
+             {limit} (`instances`); end some, or raise it with `troupe quota set`"
+        );
+        Ok(Some(Failure::new(codes::QUOTA, message)))
+    }
+
+    /// The job as it is to run; `None` if it was rejected or has to wait.
+    pub(in crate::shard) fn screen(&mut self, job: Job) -> Result<Option<Job>, ShardError> {
+        let parcel = match job {
+            Job::Retire { ref instance, .. } if self.awaits_deferred_wake(instance)? => {
+                // Retiring it first would lose the messages that are to start its next run.
+                self.outbox
+                    .push_to_lane(&Some(instance.without_key()), &job);
+                return Ok(None);
+            }
+            job if self.outbox.controls.is_empty() && self.outbox.records.quotas.is_empty() => {
+                return Ok(Some(job));
+            }
+            Job::Parcel(parcel) => parcel,
+            job => return Ok(Some(job)),
+        };
+        Ok(self.screen_parcel(parcel)?.map(Job::Parcel))
+    }
+
+    fn screen_parcel(&mut self, mut parcel: Parcel) -> Result<Option<Parcel>, ShardError> {
+        let spawn = match &mut parcel {
+            Parcel::Spawn(spawn) => spawn,
+            Parcel::Call(called) => &mut called.spawn,
+            Parcel::Message(message) => {
+                if !self.is_stopped(message)? {
+                    return Ok(Some(parcel));
+                }
+                let sender = message.from.as_ref();
+                let is_own = sender.is_some_and(|from| from.name() == message.to.name());
+                if !is_own || message.intent.asks().is_some() {
+                    let cause = stopped(&message.to);
+                    self.outbox
+                        .records
+                        .dead_letter(message.clone(), cause, None)?;
+                }
+                return Ok(None);
+            }
+            Parcel::Kill(_) | Parcel::Cancel(_) => return Ok(Some(parcel)),
+        };
+        let Some(cause) = self.start_obstacle(&spawn.child, &spawn.stamp)? else {
+            spawn.program = self
+                .outbox
+                .redirected(&spawn.child, &spawn.stamp, spawn.program)?;
+            return Ok(Some(parcel));
+        };
+        match parcel {
+            Parcel::Call(called) => self.outbox.refuse_call(&called, &cause)?,
+            Parcel::Spawn(spawn) => self.outbox.reject_spawn(spawn, cause)?,
+            _ => {}
+        }
+        Ok(None)
+    }
+
+    /// Whether a message is queued work of a worker that was killed or cancelled.
+    fn is_stopped(&mut self, message: &Message) -> Result<bool, ShardError> {
+        let Some(stop) = self.outbox.stop_covering(&message.to, &message.stamp) else {
+            return Ok(false);
+        };
+        let (undoes, until_ms) = (stop.effect, stop.until.millis());
+        let is_work = matches!(
+            message.intent.to_worker().anew(),
+            Intent::Tell | Intent::Ask(_) | Intent::Existing
+        );
+        if !is_work || is_gate(&message.to) {
+            return Ok(false);
+        }
+        if !undoes {
+            return Ok(true);
+        }
+        // An undo may wait for it. `start_obstacle` catches it if routing finds no running instance.
+        if message.to.key().is_none() || !self.outbox.records.is_home_of(&message.to) {
+            return Ok(false);
+        }
+        let Some((place, instance)) = self.take(&message.to)? else {
+            return Ok(true);
+        };
+        let record = &instance.record;
+        let is_undoing = record.status == InstanceStatus::Running && record.started_ms <= until_ms;
+        self.hot.put(place, instance, false);
+        Ok(!is_undoing)
+    }
+
+    fn awaits_deferred_wake(&mut self, address: &Address) -> Result<bool, ShardError> {
+        if self.outbox.queued_for(address) == 0 {
+            return Ok(false);
+        }
+        let Some((place, instance)) = self.take(address)? else {
+            return Ok(false);
+        };
+        let record = &instance.record;
+        let awaits = record.status != InstanceStatus::Running && record.wake_queued;
+        self.hot.put(place, instance, false);
+        Ok(awaits)
+    }
+}

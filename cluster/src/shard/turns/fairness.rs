@@ -1,0 +1,246 @@
+//! Decides which job runs next, so that the backlog of one worker does not delay the others.
+//!
+//! Jobs run in the order of the run queue until a command's budget is spent. The rest is deferred to one lane for each
+//! name, and so is every later job for a name that has a lane, is paused, or is over a quota. Slices serve the lanes
+//! round-robin.
+//!
+//! Guarantees: all jobs for one name keep their order. Budgets are counted per command, so batching changes nothing.
+//! Without `Command::Share`, as in the sandbox and before semantics version 4, the run queue is strictly FIFO.
+
+use transport::Address;
+use vm::Intent;
+
+use crate::message::{Message, Parcel};
+use crate::record::LaneRecord;
+use crate::shard::state::lanes::Lane;
+use crate::shard::state::queue::Job;
+use crate::shard::state::timers::TimerKind;
+use crate::shard::{Outbox, Records, ShardError, Workers};
+
+/// A turn that takes more than this many shares (about 10 ms) moves its worker to the background.
+const LONG_TURN_SHARES: u64 = 5;
+
+/// Instructions that a client's message spends on the lane that it joins: a few light turns.
+const CATCH_UP_INSTRUCTIONS: u64 = 2_000;
+
+/// Instructions of a slice that buy one row of a paged walk over instances.
+const ROW_INSTRUCTIONS: u64 = 1_000;
+
+impl Records {
+    /// Instructions that the current command may spend on jobs.
+    fn budget(&self) -> u64 {
+        let most = self.limits.command_instructions;
+        self.slice.or(self.share).unwrap_or(most).min(most)
+    }
+
+    /// Rows that the current command may visit in a walk whose pages have at most `rows_max`.
+    pub(in crate::shard) fn page_rows(&self, rows_max: usize) -> usize {
+        let rows = |slice: u64| (slice / ROW_INSTRUCTIONS).clamp(1, rows_max as u64) as usize;
+        self.slice.map_or(rows_max, rows)
+    }
+
+    fn is_over_quota(&self, name: &Address) -> bool {
+        let quota = self.quotas.get(name.namespace());
+        quota.is_some_and(|quota| quota.is_full() || quota.is_throttled(self.now_ms))
+    }
+}
+
+impl Outbox {
+    fn lane_of(&self, job: &Job) -> Lane {
+        // Withdrawing a request frees its slot for a queued one, so that waits until the sweep has ended all callers.
+        if let Job::Parcel(Parcel::Message(message)) = job
+            && let (Intent::Withdraw(_), Some(caller)) = (message.intent, &message.from)
+            && self.is_stopping(caller)
+            && self.is_for_service(job)
+        {
+            return Some(caller.without_key());
+        }
+        let target = job.target()?;
+        // A child's output must not overtake, or be overtaken by, its messages to the same parent.
+        let owner = self.records.output_owner(target);
+        Some(owner.as_ref().unwrap_or(target).without_key())
+    }
+
+    /// Whether a job has to go to its lane although the command has budget left.
+    pub(crate) fn defers(&self, job: &Job) -> bool {
+        if self.lanes.is_empty() && self.controls.is_empty() && self.records.quotas.is_empty() {
+            return false;
+        }
+        let lane = self.lane_of(job);
+        let is_held = |name: &Address| {
+            self.is_suspended(name) || self.records.is_over_quota(name) && !self.is_for_service(job)
+        };
+        self.lanes.get(&lane).is_some() || lane.as_ref().is_some_and(is_held)
+    }
+
+    /// A worker is also suspended while all its instances are being stopped. Otherwise ending one could pass its slot
+    /// of a `limit` to another that the sweep has not reached, which would then perform its side effects.
+    fn is_suspended(&self, name: &Address) -> bool {
+        self.is_paused(name) || self.is_stopping(name)
+    }
+
+    fn can_run(&self, lane: &Lane, record: &LaneRecord) -> bool {
+        let Some(name) = lane else { return true };
+        let is_exempt = !record.is_worker || record.first < record.drain_until;
+        !self.is_suspended(name) && (is_exempt || !self.records.is_over_quota(name))
+    }
+
+    fn runnable_lanes(&self) -> impl Iterator<Item = (&Lane, &LaneRecord)> {
+        let lanes = self.lanes.iter();
+        lanes.filter(|(lane, record)| self.can_run(lane, record))
+    }
+
+    /// Whether the leader has to propose `Continue`.
+    pub(in crate::shard) fn has_runnable_jobs(&self) -> bool {
+        !self.queue.is_empty() || self.runnable_lanes().next().is_some()
+    }
+
+    pub(in crate::shard) fn defer(&mut self, job: &Job) {
+        let lane = self.lane_of(job);
+        self.push_to_lane(&lane, job);
+    }
+}
+
+impl Workers {
+    /// Runs the run queue within the command's budget.
+    pub(crate) fn run_queue(&mut self) -> Result<(), ShardError> {
+        self.run_queue_until(self.outbox.records.budget())
+    }
+
+    fn run_queue_until(&mut self, spent_max: u64) -> Result<(), ShardError> {
+        loop {
+            let outbox = &mut self.outbox;
+            let has_budget = outbox.records.spent < spent_max;
+            if !has_budget && outbox.records.share.is_none() {
+                return Ok(());
+            }
+            let Some(job) = outbox.queue.pop(&mut *outbox.records.store) else {
+                return Ok(());
+            };
+            match has_budget && !outbox.defers(&job) {
+                true => self.execute(job)?,
+                false => outbox.defer(&job),
+            }
+        }
+    }
+
+    /// Divides the command's budget among the lanes that can run.
+    pub(crate) fn run_backlog(&mut self) -> Result<(), ShardError> {
+        self.run_queue()?;
+        let budget = self.outbox.records.budget();
+        while self.outbox.records.spent < budget {
+            let lanes = self.outbox.runnable_lanes();
+            let mut round: Vec<_> = lanes.map(|(lane, it)| (it.ticket, lane.clone())).collect();
+            if round.is_empty() {
+                break;
+            }
+            round.sort_unstable();
+            let quantum = (budget - self.outbox.records.spent).div_ceil(round.len() as u64);
+            for (_, lane) in round {
+                if self.outbox.records.spent < budget {
+                    self.outbox.rotate_lane(&lane);
+                    self.run_lane(&lane, quantum)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs jobs of a lane, and the jobs that they cause, for about `instructions`.
+    fn run_lane(&mut self, lane: &Lane, instructions: u64) -> Result<(), ShardError> {
+        let spent_max = self.outbox.records.spent.saturating_add(instructions);
+        while self.outbox.records.spent < spent_max
+            && let Some(record) = self.outbox.lanes.get(lane)
+            && self.outbox.can_run(lane, record)
+            && let Some(job) = self.outbox.pop_from_lane(lane)?
+        {
+            // A job that had waited in another name's lane must not overtake the lane of its own.
+            match self.outbox.lane_of(&job) != *lane && self.outbox.defers(&job) {
+                true => self.outbox.defer(&job),
+                false => self.execute(job)?,
+            }
+            self.run_queue_until(spent_max)?;
+        }
+        Ok(())
+    }
+
+    fn execute(&mut self, job: Job) -> Result<(), ShardError> {
+        let records = &mut self.outbox.records;
+        let (before, target) = (records.spent, job.target().cloned());
+        records.spent = before.saturating_add(records.limits.delivery_instructions.max(1));
+        if let Some(job) = self.screen(job)? {
+            self.run_job(job)?;
+        }
+        let records = &self.outbox.records;
+        let is_long = |share: u64| records.spent - before > share.saturating_mul(LONG_TURN_SHARES);
+        if let Some(target) = target.filter(|_| records.share.is_some_and(is_long)) {
+            let lane = Some(target.without_key());
+            self.outbox.open_lane(&lane).has_long_turns = true;
+        }
+        Ok(())
+    }
+
+    /// Queues and runs the message of a client.
+    pub(crate) fn accept(&mut self, message: Message) -> Result<(), ShardError> {
+        let job = Job::Parcel(Parcel::Message(message));
+        let is_deferred = self.outbox.defers(&job);
+        let lane = is_deferred.then(|| self.outbox.lane_of(&job));
+        match job {
+            // The receipt names the instance, so the key is computed now even if the turn has to wait.
+            Job::Parcel(Parcel::Message(message))
+                if is_deferred
+                    && message.to.key().is_none()
+                    && self.outbox.programs.active(&message.to).is_some() =>
+            {
+                self.deliver(message)?;
+            }
+            job => self.outbox.push(job),
+        }
+        self.run_queue()?;
+        // Clients that only added to a lane could outrun the slices that drain it.
+        match lane {
+            Some(lane)
+                if self
+                    .outbox
+                    .lanes
+                    .get(&lane)
+                    .is_some_and(|it| !it.has_long_turns) =>
+            {
+                self.run_lane(&lane, CATCH_UP_INSTRUCTIONS)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Delivers a message whose instance was just determined. If [`Workers::accept`] routed it ahead of the worker's
+    /// lane, it joins the lane now.
+    pub(in crate::shard) fn deliver_routed(&mut self, message: Message) -> Result<(), ShardError> {
+        let watched = self.outbox.records.watched.as_ref();
+        if watched.is_some_and(|watched| watched.message == message.stamp.id) {
+            let job = Job::Parcel(Parcel::Message(message.clone()));
+            if self.outbox.defers(&job) {
+                self.outbox.defer(&job);
+                return Ok(());
+            }
+        }
+        self.deliver(message)
+    }
+
+    /// Sets a timer for the next second if a lane waits for time to pass: for more turns, or for the lease of a fence
+    /// to end. Firing it makes the leader look at the lanes again.
+    pub(in crate::shard) fn arm_lane_timer(&mut self) {
+        let outbox = &self.outbox;
+        let now_ms = outbox.records.now_ms;
+        let mut names = outbox.lanes.iter().filter_map(|(lane, _)| lane.as_ref());
+        let waiting = names.find(|name| {
+            let quota = outbox.records.quotas.get(name.namespace());
+            quota.is_some_and(|quota| quota.is_throttled(now_ms)) || outbox.is_stopping(name)
+        });
+        if let Some(name) = waiting.cloned() {
+            let due_ms = (now_ms / 1000 + 1) * 1000;
+            let store = &mut *self.outbox.records.store;
+            self.timers
+                .set(store, TimerKind::Lanes, 0, 0, due_ms, &name);
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! The latency of a well-behaved worker: alone, beside the migration of another worker, and beside runaway workers.
+//!
+//! Each runaway lasts one round and is then ended with `kill --all`, which is timed too.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, ensure};
+use api::{BacklogPage, WorkerActionView};
+use serde_json::json;
+
+use super::migrate::{MOVED_WITHIN, move_all};
+use super::start::make;
+use crate::arguments::BenchArguments;
+use crate::drive::Job;
+use crate::pace::{Load, Pace};
+use crate::progress;
+use crate::report::{Figure, Row};
+use crate::rounds::{check, measure, prepare, round, round_beside};
+use crate::servers::Servers;
+use crate::work::adds::Adds;
+use crate::work::savers::Savers;
+use crate::work::{Script, Work};
+
+/// Adds per second unless `--rate` is given: few enough not to queue behind each other.
+const RATE: u64 = 1_000;
+/// Clients unless `--clients` is given.
+const CLIENTS: u32 = 64;
+/// Counters that the adds are spread over, so that every shard has some.
+const COUNTERS: u64 = 1_000;
+const RUNAWAY: Script = ("runaway.js", include_str!("../workers/runaway.js"));
+/// How long the queued work of a killed worker may take to be discarded.
+const DRAINED_WITHIN: Duration = Duration::from_secs(120);
+
+/// Measures the same adds in each situation.
+///
+/// # Errors
+/// An add was lost or done twice, a worker did not migrate, or a runaway did not run or did not stop.
+pub(crate) async fn isolation(
+    servers: &Servers,
+    arguments: &BenchArguments,
+) -> anyhow::Result<(Vec<Row>, Vec<Figure>)> {
+    let savers = Job::new(Savers::new(arguments.workers));
+    servers.deploy(&savers.work.scripts()).await?;
+    servers.deploy(&[RUNAWAY]).await?;
+    progress::note(&format!("starting {} workers", arguments.workers));
+    make(servers, &savers, arguments.workers).await?;
+    let adds = prepare(servers, Adds::new("add", "i", COUNTERS)).await?;
+    let clients = arguments.clients.first().copied().unwrap_or(CLIENTS);
+    let load = Load {
+        rate: Some(arguments.rate.unwrap_or(RATE)),
+        ..Load::closed(clients, Duration::from_secs(arguments.seconds))
+    };
+    let alone = measure(servers, &adds, &load, arguments.rounds).await?;
+    let mut situations = vec![("alone".to_owned(), alone)];
+    let mut figures = Vec::new();
+    let figure =
+        |what: String, unit, value| Figure::of(what, servers.settings.nodes, unit, &[value]);
+
+    let until_moved = Load {
+        length: MOVED_WITHIN,
+        ..load
+    };
+    let migrating = async |pace: &Pace| {
+        let moved = move_all(servers, arguments.workers).await;
+        pace.stop();
+        moved
+    };
+    let (row, _, moved) = round_beside(servers, &adds, &until_moved, migrating).await?;
+    situations.push(("beside a migration".to_owned(), row));
+    let what = format!("migration of {} workers", arguments.workers);
+    figures.push(figure(what, "s", moved.took.as_secs_f64())?);
+
+    // A loop in most shards, and children in all of them.
+    let runaways = [
+        ("Loop", "self-send loops", 2 * servers.settings.shards),
+        ("Tree", "multiplying children", 1),
+    ];
+    for (name, what, starts) in runaways {
+        let (row, stopped_after) = beside_runaway(servers, &adds, &load, (name, starts)).await?;
+        situations.push((format!("beside {what}"), row));
+        let what = format!("{what}: from kill --all until nothing is queued");
+        figures.push(figure(what, "s", stopped_after.as_secs_f64())?);
+    }
+    check(servers, &adds).await?;
+
+    let mut rows = Vec::new();
+    for (situation, row) in situations {
+        let p99 = row.waits_ms.context("an add has a wait")?.p99;
+        figures.push(figure(format!("p99 of adds {situation}"), "ms", p99)?);
+        let work = format!("add {situation}");
+        rows.push(Row { work, ..row });
+    }
+    Ok((rows, figures))
+}
+
+/// One round beside a runaway, and how long it then takes to stop it.
+async fn beside_runaway(
+    servers: &Servers,
+    adds: &Arc<Job<Adds>>,
+    load: &Load,
+    (name, starts): (&str, u32),
+) -> anyhow::Result<(Row, Duration)> {
+    let mut client = servers.client(0).patient();
+    for key in 0..starts {
+        let path = format!("/v1/workers/{name}/messages");
+        let sent = client.post(&path, None, &json!({ "key": key })).await?;
+        ensure!(
+            sent.status.is_success(),
+            "cannot start {name}: {}",
+            sent.status
+        );
+    }
+    let (row, _) = round(servers, adds, load).await?;
+    let start = Instant::now();
+    let killed: WorkerActionView = client.ask(&format!("/v1/workers/{name}/kill"), &()).await?;
+    ensure!(
+        killed.instances + killed.queued > 0,
+        "{name} had stopped by itself"
+    );
+    loop {
+        let page: BacklogPage = client.get("/v1/cluster/backlog").await?;
+        if page.backlogs.iter().all(|backlog| backlog.name != name) {
+            return Ok((row, start.elapsed()));
+        }
+        ensure!(
+            start.elapsed() < DRAINED_WITHIN,
+            "{name} survives `kill --all`"
+        );
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}

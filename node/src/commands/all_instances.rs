@@ -1,0 +1,81 @@
+//! `--all` of `troupe pause`, `resume`, `cancel` and `kill`: all instances of a worker, with its queued work.
+
+use anyhow::bail;
+use api::{Problem, WorkerActionView};
+
+use crate::arguments::{CancelArguments, InstanceArguments, Output};
+use crate::client::{self, Client, segment};
+use crate::output;
+
+pub(super) fn pause(arguments: &InstanceArguments) -> anyhow::Result<()> {
+    post(arguments, "pause", |view| {
+        let queued = format!("held until `troupe resume --all {}`", view.name);
+        ("paused", queued)
+    })
+}
+
+pub(super) fn resume(arguments: &InstanceArguments) -> anyhow::Result<()> {
+    post(arguments, "resume", |_| ("resumed", "released".to_owned()))
+}
+
+pub(super) fn kill(arguments: &InstanceArguments) -> anyhow::Result<()> {
+    post(arguments, "kill", |_| ("killed", DISCARDED.to_owned()))
+}
+
+pub(super) fn cancel(arguments: &CancelArguments) -> anyhow::Result<()> {
+    let route = match arguments.within {
+        Some(within_ms) => format!("cancel?within_ms={within_ms}"),
+        None => "cancel".to_owned(),
+    };
+    post(&arguments.instance, &route, |_| {
+        ("cancelled", DISCARDED.to_owned())
+    })
+}
+
+/// Points to `--all` if a command for one instance failed because it was given a bare name.
+pub(super) fn suggest(mut error: anyhow::Error, command: &str, target: &str) -> anyhow::Error {
+    if let Some(problem) = error.downcast_mut::<Problem>()
+        && problem.code == cluster::codes::UNKNOWN_INSTANCE
+        && client::instance(target).1.is_none()
+    {
+        let earlier = problem
+            .hint
+            .take()
+            .map_or_else(String::new, |hint| format!("{hint}; "));
+        problem.hint = Some(format!(
+            "{earlier}`troupe {command} --all {target}` applies to all its instances"
+        ));
+    }
+    error
+}
+
+const DISCARDED: &str = "discarded; messages of other senders become dead letters";
+
+/// `describe` says what happened to the instances and to the queued work.
+fn post(
+    arguments: &InstanceArguments,
+    route: &str,
+    describe: impl Fn(&WorkerActionView) -> (&'static str, String),
+) -> anyhow::Result<()> {
+    let (name, key) = client::instance(&arguments.instance);
+    if key.is_some() {
+        let instance = &arguments.instance;
+        bail!(
+            "--all takes a worker, but `{instance}` is an instance: write `{name}`, or omit --all"
+        );
+    }
+    let path = format!("/workers/{}/{route}", segment(name));
+    // Visiting millions of instances takes as long as migrating them.
+    let view: WorkerActionView = Client::moving(&arguments.client).post(&path, &(), None)?;
+    if arguments.client.output == Output::Json {
+        return output::json(&view);
+    }
+    let (done, queued) = describe(&view);
+    let plural = if view.instances == 1 { "" } else { "s" };
+    output::line(&format!(
+        "{done:<10}{} instance{plural} of {}",
+        view.instances, view.name
+    ));
+    output::line(&format!("queued    {}, {queued}", view.queued));
+    Ok(())
+}
