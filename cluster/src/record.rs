@@ -6,6 +6,7 @@
 
 mod failure;
 pub(crate) mod gate;
+mod isolation;
 mod labels;
 mod meta;
 mod missed;
@@ -22,6 +23,7 @@ use crate::limits::BODY_BYTES_MAX;
 use crate::message::{Body, Message, ProgramId};
 
 pub use failure::{Failure, StackLine};
+pub use isolation::{Allowance, ControlRecord, Fence, LaneRecord, Quota, QuotaRecord};
 pub use labels::LabelsRecord;
 pub(crate) use meta::Meta;
 pub use meta::ShardIdentity;

@@ -10,6 +10,7 @@ mod calls;
 mod cluster;
 mod dead_letters;
 mod instances;
+mod isolation;
 mod json;
 mod messages;
 mod past;
@@ -31,6 +32,7 @@ pub use instances::{
     InstanceView, LineView, OutboxMessage, OutboxPage, QueriedView, StackFrame, StartRequest,
     UnresolvedView,
 };
+pub use isolation::{BacklogPage, BacklogView, QuotaLimits, QuotaView, WorkerActionView};
 pub use json::JsonText;
 pub use messages::{Accepted, LeftView, MessageView, Outcome, StoryMessage, StoryView};
 pub use past::{

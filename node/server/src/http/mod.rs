@@ -25,6 +25,7 @@ mod problems;
 mod programs;
 mod queried;
 mod queries;
+mod quotas;
 mod reactive;
 mod recovery;
 mod request;
@@ -36,6 +37,7 @@ mod steps;
 mod stories;
 mod unsaid;
 pub mod views;
+mod workers;
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
@@ -121,55 +123,66 @@ impl Server {
 
 /// What is there in each namespace.
 fn in_namespace(has_rules: bool) -> Routes {
-    of_schedules(of_pasts(of_instances(calls::routes(Routes::new(
-        has_rules,
-    )))))
-    .get("/programs", Need::Read, programs::list)
-    .post("/programs", Need::Deploy, programs::deploy)
-    .get("/programs/{name}", Need::Read, programs::show)
-    .delete("/programs/{name}", Need::Deploy, programs::undeploy)
-    .post(
-        "/programs/{name}/rollback",
-        Need::Deploy,
-        programs::rollback,
-    )
-    .get("/services", Need::Read, services::list)
-    .post(
-        "/workers/{name}/messages",
-        Need::Send,
-        messages::send_to_name,
-    )
-    .get("/workers/{name}/instances", Need::Read, lists::list_of_name)
-    .post("/workers/{name}/instances", Need::Send, instances::start)
-    .post("/workers/{name}/query", Need::Read, queries::find)
-    .get("/reactive/{name}", Need::Read, reactive::read)
-    .get("/instances", Need::Read, lists::list)
-    .get("/instances/counts", Need::Read, lists::count)
-    .get("/messages/{id}", Need::Outcome, stories::message)
-    .get("/messages/{id}/trace", Need::Read, stories::trace)
-    .post("/recordings", Need::Read, past::record)
-    .post("/moments", Need::Read, past::moment)
-    .get("/dead-letters", Need::Read, dead_letters::list)
-    .post(
-        "/dead-letters/retry",
-        Need::Operate,
-        dead_letters::retry_all,
-    )
-    .post(
-        "/dead-letters/discard",
-        Need::Operate,
-        dead_letters::discard_all,
-    )
-    .post(
-        "/dead-letters/{shard}/{number}/retry",
-        Need::Operate,
-        dead_letters::retry,
-    )
-    .delete(
-        "/dead-letters/{shard}/{number}",
-        Need::Operate,
-        dead_letters::discard,
-    )
+    let routes = of_isolation(calls::routes(Routes::new(has_rules)));
+    of_schedules(of_pasts(of_instances(routes)))
+        .get("/programs", Need::Read, programs::list)
+        .post("/programs", Need::Deploy, programs::deploy)
+        .get("/programs/{name}", Need::Read, programs::show)
+        .delete("/programs/{name}", Need::Deploy, programs::undeploy)
+        .post(
+            "/programs/{name}/rollback",
+            Need::Deploy,
+            programs::rollback,
+        )
+        .get("/services", Need::Read, services::list)
+        .post(
+            "/workers/{name}/messages",
+            Need::Send,
+            messages::send_to_name,
+        )
+        .get("/workers/{name}/instances", Need::Read, lists::list_of_name)
+        .post("/workers/{name}/instances", Need::Send, instances::start)
+        .post("/workers/{name}/query", Need::Read, queries::find)
+        .get("/reactive/{name}", Need::Read, reactive::read)
+        .get("/instances", Need::Read, lists::list)
+        .get("/instances/counts", Need::Read, lists::count)
+        .get("/messages/{id}", Need::Outcome, stories::message)
+        .get("/messages/{id}/trace", Need::Read, stories::trace)
+        .post("/recordings", Need::Read, past::record)
+        .post("/moments", Need::Read, past::moment)
+        .get("/dead-letters", Need::Read, dead_letters::list)
+        .post(
+            "/dead-letters/retry",
+            Need::Operate,
+            dead_letters::retry_all,
+        )
+        .post(
+            "/dead-letters/discard",
+            Need::Operate,
+            dead_letters::discard_all,
+        )
+        .post(
+            "/dead-letters/{shard}/{number}/retry",
+            Need::Operate,
+            dead_letters::retry,
+        )
+        .delete(
+            "/dead-letters/{shard}/{number}",
+            Need::Operate,
+            dead_letters::discard,
+        )
+}
+
+/// Commands for all instances of a worker, and the quota of a namespace.
+fn of_isolation(routes: Routes) -> Routes {
+    routes
+        .post("/workers/{name}/pause", Need::Operate, workers::pause)
+        .post("/workers/{name}/resume", Need::Operate, workers::resume)
+        .post("/workers/{name}/cancel", Need::Operate, workers::cancel)
+        .post("/workers/{name}/kill", Need::Operate, workers::kill)
+        .get("/quota", Need::Read, quotas::show)
+        .post("/quota", Need::Admin, quotas::set)
+        .delete("/quota", Need::Admin, quotas::clear)
 }
 
 /// What is there of each instance.
@@ -284,6 +297,7 @@ fn of_schedules(routes: Routes) -> Routes {
 fn of_cluster(has_rules: bool) -> Routes {
     Routes::new(has_rules)
         .get("/v1/cluster", Need::Status, cluster::show)
+        .get("/v1/cluster/backlog", Need::Status, workers::backlog)
         .post("/v1/cluster/backup", Need::Admin, backup::make)
         .delete("/v1/cluster/backup", Need::Admin, backup::release)
         .post("/v1/cluster/rebalance", Need::Admin, cluster::rebalance)
