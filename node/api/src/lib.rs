@@ -20,8 +20,8 @@ mod services;
 
 pub use access::WhoView;
 pub use cluster::{
-    BehindView, ClusterView, NodeView, PlaceView, RebalanceRequest, RebalanceView, RecoverRequest,
-    RecoveryView, ReplicaView, SemanticsRequest, ShardView, TransferRequest,
+    BehindView, ClusterView, NodeProblem, NodeView, PlaceView, RebalanceRequest, RebalanceView,
+    RecoverRequest, RecoveryView, ReplicaView, SemanticsRequest, ShardView, TransferRequest,
 };
 pub use dead_letters::{DeadLetterFilter, DeadLetterPage, DeadLetterView, DeadLettersDone};
 pub use instances::{

@@ -160,6 +160,8 @@ fn order(adds: &[Add], all: &All) {
 
 /// Polls until all replicas are at the same entry; then their hashes must be equal.
 pub(crate) fn equal_replicas(world: &mut World) {
+    let repaired = world.machines.iter().position(|one| one.was_repaired());
+    assert_eq!(repaired, None, "a machine lost acknowledged entries");
     let mut found: BTreeMap<ShardId, BTreeSet<(u64, String)>> = BTreeMap::new();
     for _ in 0..400 {
         found.clear();

@@ -11,7 +11,7 @@ use cluster::engine::script::ScriptEngine;
 use cluster::store::memory::{FlushMode, MemoryStores};
 use cluster_raft::backup::{NewCluster, RestorePorts, restore};
 use cluster_raft::bootstrap::Discovery;
-use cluster_raft::disk::MemoryDisk;
+use cluster_raft::disk::{Disk, MemoryDisk};
 use cluster_raft::http::NoHttp;
 use cluster_raft::ports::{Clock, Entropy};
 use cluster_raft::reach::Everything;
@@ -224,6 +224,12 @@ impl Machine {
             false => self.stores.crash(self.random.bits()),
         }
         life.end();
+    }
+
+    /// Whether a replica here ever had to be repaired. No simulated fault loses flushed data, so that is a bug.
+    pub(crate) fn was_repaired(&self) -> bool {
+        let files = self.identity.list().unwrap();
+        files.iter().any(|name| name == "repairs")
     }
 
     /// The groups, once they have started.

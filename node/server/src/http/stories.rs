@@ -101,6 +101,7 @@ pub(super) async fn trace(
     Ok(Json(StoryView {
         root: story.root.to_string(),
         trace: trace.unwrap_or_default(),
+        truncated: story.is_truncated,
         messages,
     }))
 }
