@@ -206,6 +206,12 @@ pub trait StoreProvider: Send + Sync {
     /// failed, because nothing is taken any more then.
     fn unflushed_bytes(&self) -> u64;
 
+    /// Why the stored content of a group is known to be damaged: a read failed its checksum, or a file is missing.
+    /// The answer lasts until the content is removed or set aside. A provider without files never has one.
+    fn damage(&self, _group: GroupId) -> Option<Arc<str>> {
+        None
+    }
+
     /// The groups that have durable content, those set aside last, ascending.
     fn groups(&self) -> Result<Vec<GroupId>, StoreError>;
 }

@@ -121,6 +121,11 @@ impl NatsClient {
         ));
     }
 
+    /// Sends bytes of the protocol as they are, for messages that are not valid UTF-8.
+    pub fn write_raw(&mut self, bytes: &[u8]) {
+        self.stream.write_all(bytes).unwrap();
+    }
+
     /// The next message of any subscription; none when `patience` has passed.
     pub fn next(&mut self, patience: Duration) -> Option<Message> {
         self.messages.recv_timeout(patience).ok()

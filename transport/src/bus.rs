@@ -245,6 +245,11 @@ pub trait Bus: Send + Sync + 'static {
         self.state() == BusState::Connected
     }
 
+    /// The patterns whose subscriptions the server refuses at the moment. The bus retries them until it accepts them.
+    fn refused_patterns(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// The state now, and then every change. Changes that follow each other quickly may be
     /// reported as one; the last is never left out.
     fn watch_state(&self) -> BoxStream<'static, BusState>;

@@ -23,8 +23,8 @@ pub enum SubjectError {
         /// Bytes that it has.
         bytes: usize,
     },
-    /// A blank, a control character, or a byte outside ASCII.
-    #[error("{text:?} holds other than visible ASCII")]
+    /// White space or a control character.
+    #[error("{text:?} contains white space or a control character")]
     Character {
         /// The text, as given.
         text: String,
@@ -57,6 +57,13 @@ impl Subject {
             }),
             false => Ok(Self(text.into())),
         }
+    }
+
+    /// The subject of a message that a bus has delivered. A server accepts more than [`Subject::new`] does, such as
+    /// a `*` inside a token, and such a message must not be lost.
+    #[must_use]
+    pub fn received(text: &str) -> Self {
+        Self(text.into())
     }
 
     /// A subject that is known to be valid, such as one that a builder made.
@@ -137,7 +144,7 @@ fn check(text: &str) -> Result<(), SubjectError> {
             text: text.to_owned(),
         });
     }
-    if !text.bytes().all(|byte| (0x21..0x7f).contains(&byte)) {
+    if text.contains(|letter: char| letter.is_whitespace() || letter.is_control()) {
         return Err(SubjectError::Character {
             text: text.to_owned(),
         });

@@ -29,11 +29,17 @@ pub enum StoreError {
     },
     /// Stored bytes do not mean what they should.
     #[error(
-        "state of group {group} is corrupt: {reason}; remove its state to have it sent again by another replica"
+        "state of group {group} is corrupt: {reason}; the node rebuilds it if another node has an intact replica"
     )]
     Corrupt {
         /// The group.
         group: GroupId,
+        /// What was found.
+        reason: Arc<str>,
+    },
+    /// The files that all groups share are damaged, so no group can be opened.
+    #[error("E-store-corrupt: the state folder is damaged: {reason}")]
+    Unreadable {
         /// What was found.
         reason: Arc<str>,
     },
@@ -91,7 +97,7 @@ impl StoreError {
         match self {
             Self::Io { .. } => "E-store-io",
             Self::Poisoned { .. } => "E-store-stopped",
-            Self::Corrupt { .. } => "E-store-corrupt",
+            Self::Corrupt { .. } | Self::Unreadable { .. } => "E-store-corrupt",
             Self::InUse { .. } => "E-store-in-use",
             Self::Closed { .. } => "E-store-closed",
             Self::IndexBack { .. } => "E-store-index",

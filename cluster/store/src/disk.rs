@@ -5,12 +5,15 @@
 //! each group's units and their last index in one table, without a journal; a start finds a prefix
 //! of them and has nothing to replay. Leaves to others: replaying what was not flushed, from the log.
 
+mod checksums;
+mod damage;
 mod engine;
 mod group;
 mod key;
 mod read;
 mod record;
 mod replace;
+mod scrub;
 mod store;
 mod view;
 mod writer;
@@ -18,17 +21,21 @@ mod writer;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, mpsc};
 use std::thread::JoinHandle;
 
 use cluster::store::{GroupId, StateStore, StoreError, StoreProvider};
 use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode};
 
 use crate::limits::{DiskSettings, MERGING_THREADS};
-use engine::{Engine, io_error, lock};
+use damage::{io_error, open_error};
+use engine::{Engine, lock};
 use group::Group;
 use record::{RECORDS, Record, STARTED, index_of, keyspace_name, record_group, record_key};
 use store::DiskStore;
+
+/// The file in the folder that says that a merge failed on a damaged table.
+const DAMAGE_MARKER: &str = "damaged";
 
 /// The stores of one node. Clones are the same node; it ends with its last clone and store, without
 /// flushing: call [`StateStore::flush`] on each store first.
@@ -54,10 +61,12 @@ pub struct DiskStats {
     pub disk_bytes: u64,
 }
 
-/// An engine with its writer thread.
+/// An engine with its threads.
 struct Running {
     engine: Arc<Engine>,
     writer: Mutex<Option<JoinHandle<()>>>,
+    /// The scrubber stops when the sender is dropped.
+    scrubber: Option<(mpsc::Sender<()>, JoinHandle<()>)>,
 }
 
 impl DiskStores {
@@ -67,7 +76,7 @@ impl DiskStores {
     /// # Errors
     ///
     /// `Io` where the folder cannot be opened or another process has it open, `Corrupt` where a
-    /// group's record cannot be read.
+    /// group's record cannot be read, `Unreadable` if the folder is damaged.
     pub fn open(folder: &Path, settings: DiskSettings) -> Result<Self, StoreError> {
         let settings = settings.bounded();
         let database = Database::builder(folder)
@@ -76,31 +85,65 @@ impl DiskStores {
             .max_cached_files(Some(settings.open_files))
             .manual_journal_persist(true)
             .open()
-            .map_err(|error| io_error("open its folder", &error))?;
+            .map_err(|error| open_error("open its folder", &error))?;
         let records = database
             .keyspace(RECORDS, || {
                 KeyspaceCreateOptions::default().manual_journal_persist(true)
             })
-            .map_err(|error| io_error("open its records", &error))?;
-        let engine = Arc::new(Engine::new(settings, database, records));
+            .map_err(|error| open_error("open its records", &error))?;
+        let engine = Arc::new(Engine::new(
+            settings,
+            database,
+            records,
+            folder.join(DAMAGE_MARKER),
+        ));
         engine
             .number_above_all()
             .map_err(|error| io_error("begin its numbers", &error))?;
         sweep(&engine)?;
         let thread = Arc::clone(&engine);
-        let writer = std::thread::Builder::new()
-            .name("state-writer".to_owned())
-            .spawn(move || writer::run(&thread))
-            .map_err(|error| StoreError::Io {
-                what: "start its writer thread",
-                reason: error.to_string().into(),
-            })?;
+        let (stop, stopped) = mpsc::channel();
+        let scrubber = spawn("state-scrubber", move || scrub::run(&thread, &stopped))?;
+        let thread = Arc::clone(&engine);
+        let writer = spawn("state-writer", move || writer::run(&thread))?;
         Ok(Self {
             running: Arc::new(Running {
                 engine,
                 writer: Mutex::new(Some(writer)),
+                scrubber: Some((stop, scrubber)),
             }),
         })
+    }
+
+    /// Like [`DiskStores::open`], for a node whose state other nodes can send again: a damaged folder is renamed to
+    /// `NAME.damaged`, replacing an earlier one, and the stores start empty.
+    ///
+    /// # Errors
+    ///
+    /// As for `open`, and `Io` if the damaged folder cannot be renamed.
+    pub fn open_or_replace(folder: &Path, settings: DiskSettings) -> Result<Self, StoreError> {
+        let reason = match std::fs::read_to_string(folder.join(DAMAGE_MARKER)) {
+            Ok(reason) => reason.into(),
+            Err(_) => match Self::open(folder, settings.clone()) {
+                Err(StoreError::Unreadable { reason }) => reason,
+                opened => return opened,
+            },
+        };
+        let kept = folder.with_extension("damaged");
+        tracing::error!(
+            code = "E-store-corrupt", %reason, kept = %kept.display(),
+            "the state folder is damaged; it is set aside, and the replicas are rebuilt"
+        );
+        let removed = match kept.exists() {
+            true => std::fs::remove_dir_all(&kept),
+            false => Ok(()),
+        };
+        let renamed = removed.and_then(|()| std::fs::rename(folder, &kept));
+        renamed.map_err(|error| StoreError::Io {
+            what: "set its damaged folder aside",
+            reason: error.to_string().into(),
+        })?;
+        Self::open(folder, settings)
     }
 
     /// Counters and sizes, for metrics.
@@ -127,12 +170,20 @@ impl StoreProvider for DiskStores {
         }
         let total = Arc::clone(&engine.unflushed);
         let aside = record_of(engine, group.aside())?.map_or(0, |record| record.generation);
+        let damaged = engine.damaged.clone();
         let opened = match record_of(engine, group)? {
-            None => Group::new(group, None, 0, aside, total),
+            None => Group::new(group, None, 0, aside, total, damaged),
             Some(record) => {
                 let base = existing(engine, group, record)?;
-                let index = index_of(group, &base)?;
-                Group::new(group, Some((base, record.generation)), index, aside, total)
+                let index = index_of(group, &base, &damaged)?;
+                Group::new(
+                    group,
+                    Some((base, record.generation)),
+                    index,
+                    aside,
+                    total,
+                    damaged,
+                )
             }
         };
         let opened = Arc::new(opened);
@@ -159,8 +210,9 @@ impl StoreProvider for DiskStores {
             batch
                 .commit()
                 .map_err(|error| engine.poison("remove a group", &error))?;
-            replace::discard(engine, existing(engine, group, record)?);
+            discard(engine, group, record)?;
         }
+        engine.damaged.forget(group);
         drop(writing);
         engine.end_round();
         Ok(())
@@ -189,8 +241,9 @@ impl StoreProvider for DiskStores {
         batch
             .commit()
             .map_err(|error| engine.poison("set a group aside", &error))?;
+        engine.damaged.forget(group);
         if let Some(before) = before {
-            replace::discard(engine, existing(engine, group, before)?);
+            discard(engine, group, before)?;
         }
         engine.end_round();
         Ok(true)
@@ -205,6 +258,10 @@ impl StoreProvider for DiskStores {
         }
     }
 
+    fn damage(&self, group: GroupId) -> Option<Arc<str>> {
+        self.running.engine.damaged.reason(group)
+    }
+
     fn groups(&self) -> Result<Vec<GroupId>, StoreError> {
         let records = all_records(&self.running.engine)?;
         Ok(records.into_iter().map(|(group, _)| group).collect())
@@ -213,6 +270,12 @@ impl StoreProvider for DiskStores {
 
 impl Drop for Running {
     fn drop(&mut self) {
+        if let Some((stop, scrubber)) = self.scrubber.take() {
+            drop(stop);
+            if scrubber.join().is_err() {
+                tracing::error!("the state store's scrubber thread panicked");
+            }
+        }
         writer::stop(&self.engine);
         let writer = lock(&self.writer).take();
         if writer.is_some_and(|writer| writer.join().is_err()) {
@@ -245,7 +308,7 @@ fn all_records(engine: &Engine) -> Result<Vec<(GroupId, Record)>, StoreError> {
     for entry in engine.records.iter() {
         let (key, value) = entry
             .into_inner()
-            .map_err(|error| io_error("read its records", &error))?;
+            .map_err(|error| open_error("read its records", &error))?;
         if &*key == STARTED {
             continue;
         }
@@ -266,14 +329,29 @@ fn record_of(engine: &Engine, group: GroupId) -> Result<Option<Record>, StoreErr
     bytes.map(|bytes| Record::decode(group, &bytes)).transpose()
 }
 
+/// Removes the keyspace that a record named, unless its files are missing already.
+fn discard(engine: &Engine, group: GroupId, record: Record) -> Result<(), StoreError> {
+    let name = keyspace_name(group, record.generation);
+    if engine.database.keyspace_exists(&name) {
+        replace::discard(engine, existing(engine, group, record)?);
+    }
+    Ok(())
+}
+
+fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, StoreError> {
+    let thread = std::thread::Builder::new().name(name.to_owned());
+    thread.spawn(run).map_err(|error| StoreError::Io {
+        what: "start a thread",
+        reason: error.to_string().into(),
+    })
+}
+
 /// The keyspace that a record names.
 fn existing(engine: &Engine, group: GroupId, record: Record) -> Result<Keyspace, StoreError> {
     let name = keyspace_name(group, record.generation);
     if !engine.database.keyspace_exists(&name) {
-        return Err(StoreError::Corrupt {
-            group,
-            reason: format!("its files {name} are missing").into(),
-        });
+        let reason = format!("its files {name} are missing");
+        return Err(engine.damaged.record(group, reason.into()));
     }
     engine
         .keyspace(&name)

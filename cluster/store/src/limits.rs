@@ -12,6 +12,10 @@ const MIB: u64 = 1024 * 1024;
 /// a group whose tables wait for it would wait forever.
 pub(crate) const MERGING_THREADS: usize = 1;
 
+/// Bytes that the scrubber reads in a second, at most. 32 MiB: a small part of what a disk delivers, and 100 GiB are
+/// verified within an hour.
+pub(crate) const SCRUB_BYTES_PER_SECOND: u64 = 32 * MIB;
+
 /// Settings of the stores of one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiskSettings {
@@ -40,6 +44,10 @@ pub struct DiskSettings {
     pub open_files: usize,
     /// How soon a group that was left out is tried again.
     pub retry_interval: Duration,
+    /// How often the scrubber looks for groups that are due. 3 s: a node has started by then.
+    pub scrub_delay: Duration,
+    /// How long after a check of its files a group is due again. 6 h.
+    pub scrub_interval: Duration,
 }
 
 impl Default for DiskSettings {
@@ -53,6 +61,8 @@ impl Default for DiskSettings {
             unmerged_tables_max: 32,
             open_files: 256,
             retry_interval: Duration::from_millis(5),
+            scrub_delay: Duration::from_secs(3),
+            scrub_interval: Duration::from_secs(6 * 60 * 60),
         }
     }
 }
@@ -69,6 +79,8 @@ impl DiskSettings {
             unmerged_tables_max: 4,
             open_files: 16,
             retry_interval: Duration::from_millis(1),
+            scrub_delay: Duration::from_millis(20),
+            scrub_interval: Duration::from_millis(20),
         }
     }
 

@@ -60,6 +60,20 @@ pub struct NodeView {
     /// Messages and other commands in a second, of the shards that it leads, lately.
     #[serde(default)]
     pub load: u64,
+    /// What is wrong on it, by its own report. Empty for a silent node.
+    #[serde(default)]
+    pub problems: Vec<NodeProblem>,
+}
+
+/// A problem that a node has found in itself.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct NodeProblem {
+    /// `replica`, `disk`, `subscription`, `secrets` or `certificate`. Later releases may add kinds.
+    pub kind: String,
+    /// What is wrong.
+    pub message: String,
+    /// Whether the affected part still works, or works again.
+    pub warning: bool,
 }
 
 /// One shard.
@@ -90,6 +104,9 @@ pub struct ShardView {
     /// The nodes whose replica was found to differ from the majority's, until it has begun anew.
     #[serde(default)]
     pub fenced: Vec<u64>,
+    /// The nodes whose replica is damaged, has stopped or is being rebuilt.
+    #[serde(default)]
+    pub damaged: Vec<u64>,
     /// The move of it that is under way.
     #[serde(default)]
     pub moving: Option<String>,

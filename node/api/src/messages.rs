@@ -125,4 +125,7 @@ pub struct StoryView {
     pub trace: String,
     /// In the order in which they were applied; each names its cause.
     pub messages: Vec<StoryMessage>,
+    /// Whether the story is too long for one response, so that `messages` is a part of it.
+    #[serde(default)]
+    pub truncated: bool,
 }

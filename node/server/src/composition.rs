@@ -105,6 +105,7 @@ impl Node {
         };
         let allowed = AllowList::new(&config.http_allow)?;
         let outside = Arc::new(Outside::new(allowed, context.access.clone()));
+        let problems = context.problem_source();
         let server = Server::start(listener, context)?;
 
         let bus = Arc::clone(&buses.traffic);
@@ -121,6 +122,7 @@ impl Node {
         if let Some(sink) = &sink {
             sink.identify(NodeId(groups.local()), &config.name);
         }
+        groups.set_problem_source(problems);
         check_bus(&*bus)?;
         let of_turns = config.turn_limits()?.unwrap_or_default();
         let limits = door_limits(config);
@@ -261,6 +263,11 @@ fn ports(
         cache_bytes: config.store_cache_mib << 20,
         ..DiskSettings::default()
     };
+    // Only a node of a cluster can get its state back from others.
+    let stores = match config.bus == EMBEDDED {
+        true => DiskStores::open(&folder("state")?, stores)?,
+        false => DiskStores::open_or_replace(&folder("state")?, stores)?,
+    };
     Ok(Ports {
         buses,
         clock: Arc::new(SystemClock),
@@ -269,7 +276,7 @@ fn ports(
         log_disk: Arc::new(FileDisk::open(&folder("log")?)?),
         spool_disk: Arc::new(FileDisk::open(&folder("received")?)?),
         payload_disk: Arc::new(FileDisk::open(&folder("payloads")?)?),
-        stores: Arc::new(DiskStores::open(&folder("state")?, stores)?),
+        stores: Arc::new(stores),
         engine: Arc::new(ScriptEngine),
         apply: ThreadPool::start(APPLY_THREADS)?,
         http: Arc::new(client),

@@ -109,10 +109,10 @@ pub struct ReplayArguments {
 pub struct VerifyArguments {
     /// `NAME` for all instances of a worker, `NAME/KEY` for one; all workers without
     pub names: Vec<String>,
-    /// At most so many instances of each name
-    #[arg(long, default_value_t = 1000, value_name = "N")]
-    pub sample: usize,
-    /// Fail also where the beginning of a history is no longer kept
+    /// Verify at most this many instances of each name, or in total without names; the default is all
+    #[arg(long, value_name = "N")]
+    pub sample: Option<usize>,
+    /// Also fail if the beginning of a history is no longer kept, or if `--sample` leaves instances out
     #[arg(long)]
     pub complete: bool,
     #[command(flatten)]

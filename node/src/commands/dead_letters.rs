@@ -49,7 +49,7 @@ fn page(
     limit: usize,
 ) -> anyhow::Result<DeadLetterPage> {
     let filter = filter(which)?;
-    let mut path = format!("/dead-letters?from={from}&limit={limit}");
+    let mut path = format!("/dead-letters?from={from}");
     let mut add = |name: &str, value: Option<String>| {
         if let Some(value) = value {
             path.push_str(&format!("&{name}={}", segment(&value)));
@@ -59,7 +59,16 @@ fn page(
     add("code", filter.code);
     add("since_ms", filter.since_ms.map(|ms| ms.to_string()));
     add("before_ms", filter.before_ms.map(|ms| ms.to_string()));
-    Client::new(client).get(&path)
+    let client = Client::new(client);
+    let mut all: DeadLetterPage = client.get(&format!("{path}&limit={limit}"))?;
+    while let Some(after) = all.next.as_ref().filter(|_| all.dead_letters.len() < limit) {
+        let left = limit - all.dead_letters.len();
+        let page: DeadLetterPage =
+            client.get(&format!("{path}&limit={left}&after={}", segment(after)))?;
+        all.dead_letters.extend(page.dead_letters);
+        all.next = page.next;
+    }
+    Ok(all)
 }
 
 fn filter(which: &WhichLetters) -> anyhow::Result<DeadLetterFilter> {
@@ -116,15 +125,25 @@ fn list(page: &DeadLetterPage) {
     });
     output::table(&["letter", "time", "to", "cause", "message"], rows);
     if page.next.is_some() {
-        eprintln!("there are more: --limit shows up to 1000, --to and --code fewer");
+        eprintln!("there are more: raise --limit, or filter with --to and --code");
     }
 }
 
 /// Prints all of one dead letter.
 fn show(arguments: &DeadLetterArguments) -> anyhow::Result<()> {
     let number = arguments.letter.split('/').nth(1).unwrap_or_default();
+    let client = Client::new(&arguments.client);
     let path = format!("/dead-letters?from={number}&limit=1000");
-    let page: DeadLetterPage = Client::new(&arguments.client).get(&path)?;
+    let mut page: DeadLetterPage = client.get(&path)?;
+    // Earlier shards can fill any number of pages.
+    while let Some(after) = &page.next
+        && page
+            .dead_letters
+            .iter()
+            .all(|letter| letter.name() != arguments.letter)
+    {
+        page = client.get(&format!("{path}&after={}", segment(after)))?;
+    }
     let mut letters = page.dead_letters.iter();
     let Some(letter) = letters.find(|letter| letter.name() == arguments.letter) else {
         anyhow::bail!(

@@ -25,14 +25,19 @@ pub(super) fn run(arguments: &OutboxArguments) -> anyhow::Result<()> {
     );
     let form = arguments.page.instance.client.output;
     let mut last: Option<String> = None;
-    let mut printed = 0;
+    let (mut printed, mut has_more) = (0, false);
     while printed < arguments.page.limit || arguments.follow {
         let after = last
             .as_ref()
             .map(|id| format!("&after={}", segment(id)))
             .unwrap_or_default();
         let page: OutboxPage = client.get(&format!("{path}?limit=100{after}"))?;
-        for message in page.messages.iter().take(arguments.page.limit.max(1)) {
+        let room = match arguments.follow {
+            true => usize::MAX,
+            false => arguments.page.limit - printed,
+        };
+        has_more = page.next.is_some() || page.messages.len() > room;
+        for message in page.messages.iter().take(room) {
             print(message, form)?;
             last = Some(message.id.clone());
             printed += 1;
@@ -40,6 +45,9 @@ pub(super) fn run(arguments: &OutboxArguments) -> anyhow::Result<()> {
         if page.next.is_none() {
             break;
         }
+    }
+    if has_more {
+        eprintln!("there are more: raise --limit");
     }
     if printed == 0 && form == Output::Table {
         eprintln!(

@@ -23,6 +23,11 @@ pub fn run(arguments: &TraceArguments) -> anyhow::Result<()> {
     for line in tree(&story, &arguments.message) {
         output::line(&line);
     }
+    if story.truncated {
+        eprintln!(
+            "the story has more messages than are shown: trace a later message to see what follows"
+        );
+    }
     Ok(())
 }
 
@@ -123,6 +128,7 @@ mod tests {
             message("d", Some("a")),
         ];
         let story = StoryView {
+            truncated: false,
             root: "a".into(),
             trace: "t".into(),
             messages,

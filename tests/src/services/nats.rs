@@ -103,6 +103,11 @@ impl NatsServer {
         self.process.pause();
     }
 
+    /// Makes it read its configuration again.
+    pub fn reload(&mut self) {
+        self.process.signal("HUP");
+    }
+
     /// Lets it go on after [`NatsServer::pause`].
     pub fn resume(&mut self) {
         self.process.resume();

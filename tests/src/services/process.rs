@@ -72,7 +72,7 @@ impl Process {
         lines[lines.len().saturating_sub(20)..].join("\n")
     }
 
-    fn signal(&mut self, name: &str) {
+    pub(super) fn signal(&mut self, name: &str) {
         if self.ended().is_some() {
             return; // Its id may be another process's by now.
         }

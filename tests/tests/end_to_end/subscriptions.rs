@@ -265,3 +265,19 @@ fn a_stream_is_heard_anew_after_its_server_lost_its_store() {
     order(&mut client, &[1, 2, 4]);
     await_orders(&cluster.any().http(), &[1, 2, 3, 1, 2, 4]);
 }
+
+#[test]
+fn unusual_subjects_and_headers_do_not_stall_a_stream() {
+    let _turn = turn();
+    let Some((cluster, mut client)) = heard_three("limits") else {
+        return;
+    };
+    let node = cluster.nodes[0].http();
+    client.publish("orders.zürich", None, r#"{"customer":"ann","number":4}"#);
+    client.publish("orders.a*b", None, r#"{"customer":"ann","number":5}"#);
+    await_orders(&node, &[1, 2, 3, 4, 5]);
+    // A header in Latin-1, which the node's client library cannot read.
+    client.write_raw(b"HPUB orders.new 22 51\r\nNATS/1.0\r\nCity: Z\xfc\r\n\r\n".as_slice());
+    client.write_raw(b"{\"customer\":\"ann\",\"number\":6}\r\n");
+    await_orders(&node, &[1, 2, 3, 4, 5, 6]);
+}

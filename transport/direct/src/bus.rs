@@ -217,6 +217,10 @@ impl Bus for DirectBus {
         self.lane.connection(node).is_some() || self.below.reaches(node)
     }
 
+    fn refused_patterns(&self) -> Vec<String> {
+        self.below.refused_patterns()
+    }
+
     fn watch_state(&self) -> BoxStream<'static, BusState> {
         self.below.watch_state()
     }

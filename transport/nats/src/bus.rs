@@ -23,6 +23,7 @@ use crate::convert;
 use crate::inbox::{Answer, Inbox};
 use crate::listeners;
 use crate::options::NatsOptions;
+use crate::resubscribe::Resubscriber;
 use crate::state::Shared;
 use crate::subscriber;
 
@@ -245,10 +246,8 @@ impl NatsBus {
         let until = Instant::now() + self.call_deadline;
         self.connected_by(until).await?;
         let subject = pattern.as_str().to_owned();
-        let made = match options.queue_group {
-            Some(group) => self.client.queue_subscribe(subject, group).await,
-            None => self.client.subscribe(subject).await,
-        };
+        let wanted = (subject, options.queue_group);
+        let made = Resubscriber::new(&self.client, wanted, &self.shared.refusals).await;
         let made = made.map_err(|error| match self.shared.is_closed() {
             true => BusError::Closed,
             false => BusError::Refused {
@@ -303,6 +302,10 @@ impl Bus for NatsBus {
 
     fn state(&self) -> BusState {
         self.now()
+    }
+
+    fn refused_patterns(&self) -> Vec<String> {
+        self.shared.refusals.current()
     }
 
     fn watch_state(&self) -> BoxStream<'static, BusState> {

@@ -24,25 +24,22 @@ pub(crate) fn headers_to_send(headers: &Headers) -> Option<HeaderMap> {
     Some(map)
 }
 
-/// A message as it arrived. None where its subject is none of ours: foreign clients may use
-/// letters outside ASCII, and nobody here can have meant to subscribe to that.
-pub(crate) fn received(message: Message) -> Option<BusMessage> {
-    let subject = Subject::new(message.subject.as_str()).ok()?;
-    let reply = message
-        .reply
-        .and_then(|reply| Subject::new(reply.as_str()).ok());
+/// A message as it arrived.
+pub(crate) fn received(message: Message) -> BusMessage {
+    let subject = Subject::received(message.subject.as_str());
+    let reply = message.reply.map(|reply| Subject::received(reply.as_str()));
     if message.status == Some(StatusCode::NO_RESPONDERS) {
-        return Some(BusMessage::nobody_listens(subject));
+        return BusMessage::nobody_listens(subject);
     }
     let headers = message
         .headers
         .map_or_else(Headers::new, |map| received_headers(&map));
-    Some(BusMessage {
+    BusMessage {
         subject,
         reply,
         headers,
         payload: message.payload,
-    })
+    }
 }
 
 /// The first value of every header that is within our limits; foreign clients may send others.

@@ -7,13 +7,13 @@ use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use async_nats::{Client, StatusCode, Subscriber};
-use futures::StreamExt;
+use async_nats::{Client, StatusCode};
 use tokio::sync::{oneshot, watch};
 use tokio::task::coop::unconstrained;
 use transport::{BusError, BusMessage, BusState};
 
 use crate::convert;
+use crate::resubscribe::Resubscriber;
 use crate::state::Shared;
 
 /// What the server or another client said to a request.
@@ -86,7 +86,8 @@ impl Inbox {
     /// Subscribes, and starts the task that hands answers to those who wait for them.
     pub(crate) async fn open(client: &Client, shared: &Arc<Shared>) -> Result<Self, BusError> {
         let prefix = format!("{}.", client.new_inbox());
-        let subscriber = client.subscribe(format!("{prefix}*")).await;
+        let subscriber =
+            Resubscriber::new(client, (format!("{prefix}*"), None), &shared.refusals).await;
         let subscriber = subscriber.map_err(|error| BusError::Refused {
             reason: error.to_string(),
         })?;
@@ -107,7 +108,7 @@ impl Inbox {
 
 /// Hands answers out until the bus is closed.
 async fn dispatch(
-    mut answers: Subscriber,
+    mut answers: Resubscriber,
     prefix: String,
     shared: Arc<Shared>,
     mut state: watch::Receiver<BusState>,
@@ -128,7 +129,8 @@ async fn dispatch(
         let Some(id) = id else { continue };
         if message.status == Some(StatusCode::NO_RESPONDERS) {
             shared.pending.answer(id, Answer::NoResponders);
-        } else if let Some(message) = convert::received(message) {
+        } else {
+            let message = convert::received(message);
             shared.pending.answer(id, Answer::Message(message));
         }
     }

@@ -17,6 +17,8 @@ pub mod limits;
 mod listeners;
 mod options;
 mod reach;
+mod refusals;
+mod resubscribe;
 mod state;
 mod subscriber;
 

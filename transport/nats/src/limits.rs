@@ -38,3 +38,9 @@ pub const CLIENT_QUEUE_MESSAGES: usize = 262_144;
 /// Messages on their way to the connection. While it is broken, these wait; what is published
 /// after the break was noticed is refused.
 pub const SEND_QUEUE_MESSAGES: usize = 4_096;
+
+/// Wait before a subscription that the server has refused is made again.
+pub const RESUBSCRIBE_DELAY: Duration = Duration::from_secs(1);
+
+/// How long after its last refusal a subscription counts as refused: long enough for the next one to arrive.
+pub const REFUSAL_LIFETIME: Duration = Duration::from_millis(2_500);

@@ -14,6 +14,7 @@ use transport::BusState;
 use crate::inbox::Pending;
 use crate::limits::REFUSED_DELAY;
 use crate::options::reconnect_delay;
+use crate::refusals::Refusals;
 
 /// What a bus and the callbacks of its connection share.
 pub(crate) struct Shared {
@@ -22,6 +23,7 @@ pub(crate) struct Shared {
     overruns: AtomicU64,
     last_error: Mutex<Option<String>>,
     pub(crate) pending: Pending,
+    pub(crate) refusals: Refusals,
 }
 
 /// The wait of a connection that nobody needs any more, and that the library still retries.
@@ -40,6 +42,7 @@ impl Default for Shared {
             overruns: AtomicU64::new(0),
             last_error: Mutex::new(None),
             pending: Pending::default(),
+            refusals: Refusals::default(),
         }
     }
 }
@@ -69,6 +72,7 @@ impl Shared {
                 }
             }
             Event::LameDuckMode => tracing::info!("the server of the bus shuts down soon"),
+            Event::ServerError(error) if self.refusals.record(&error.to_string()) => {}
             Event::ServerError(error) => {
                 tracing::warn!(%error, "the server of the bus reports an error");
                 self.error(Some(error.to_string()));

@@ -8,7 +8,6 @@
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-use async_nats::Subscriber;
 use futures::{Stream, StreamExt};
 use tokio::sync::{mpsc, watch};
 use tokio::task::AbortHandle;
@@ -16,6 +15,7 @@ use tokio::task::coop::unconstrained;
 use transport::{BusMessage, BusState, DropCounter, Subscription};
 
 use crate::convert;
+use crate::resubscribe::Resubscriber;
 
 /// Messages of one subscription.
 struct Queue {
@@ -25,7 +25,7 @@ struct Queue {
 
 /// Starts moving messages; ends with the bus, or when the subscription is dropped.
 pub(crate) fn subscription(
-    from: Subscriber,
+    from: Resubscriber,
     capacity: usize,
     state: watch::Receiver<BusState>,
 ) -> Subscription {
@@ -44,7 +44,7 @@ pub(crate) fn subscription(
 }
 
 async fn move_messages(
-    mut from: Subscriber,
+    mut from: Resubscriber,
     to: mpsc::Sender<BusMessage>,
     drops: DropCounter,
     mut state: watch::Receiver<BusState>,
@@ -58,13 +58,15 @@ async fn move_messages(
             _ = &mut closed => None,
         };
         let Some(message) = message else { return };
-        let Some(message) = convert::received(message) else {
-            drops.add_one();
-            continue;
-        };
-        match to.try_send(message) {
+        match to.try_send(convert::received(message)) {
             Ok(()) => {}
-            Err(mpsc::error::TrySendError::Full(_)) => drops.add_one(),
+            Err(mpsc::error::TrySendError::Full(message)) => {
+                drops.add_one();
+                if drops.get().is_power_of_two() {
+                    let (subject, dropped) = (message.subject, drops.get());
+                    tracing::warn!(%subject, dropped, "a subscription is full and drops messages");
+                }
+            }
             Err(mpsc::error::TrySendError::Closed(_)) => return,
         }
     }

@@ -6,12 +6,15 @@ use super::*;
 
 #[test]
 fn what_no_bus_takes_is_refused() {
-    for text in ["", ".", "a.", ".a", "a..b", "a b", "a\tb", "é", "a\u{7f}"] {
+    for text in [
+        "", ".", "a.", ".a", "a..b", "a b", "a\tb", "a\u{a0}b", "a\u{7f}",
+    ] {
         assert!(
             Subject::new(text).is_err() && Pattern::new(text).is_err(),
             "{text:?}"
         );
     }
+    assert!(Subject::new("orders.zürich").is_ok());
     assert!(Subject::new(&"x".repeat(SUBJECT_BYTES_MAX)).is_ok());
     let long = Subject::new(&"x".repeat(SUBJECT_BYTES_MAX + 1));
     assert_eq!(

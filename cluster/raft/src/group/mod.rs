@@ -33,6 +33,7 @@ use crate::replication::client::Clients;
 use crate::replication::commit_notices::Awaited;
 use crate::replication::messages::ReplicaAddress;
 use crate::replication::pledge::Pledge;
+use crate::replication::repairs::Repairs;
 use crate::state_machine::host::{Host, Raft, StateMachine};
 use crate::types::{Config, EntryData, NodeId, ReplicaId};
 use timing::Timing;
@@ -75,7 +76,7 @@ impl Drop for Inner {
         if let Some(keeper) = self.take_keeper() {
             keeper.abort();
         }
-        self.network.detach(self.address);
+        self.network.detach(self.address, &self.host);
         // The core holds itself: without this it would go on for ever.
         let raft = self.raft.clone();
         if let Ok(runtime) = tokio::runtime::Handle::try_current() {
@@ -109,7 +110,7 @@ impl Group {
         })?;
         let pledge = Pledge::of(vote, own, timing.pledge);
         let mut config = timing.raft_config(id);
-        config.enable_elect = !pledge.holds();
+        config.enable_elect = !pledge.holds() && !network.repairs.is_running(address);
         let awaited = Awaited::default();
         let clients = Clients::new(Arc::clone(network), address, awaited.clone());
         host.take_payloads_from(&network.payloads);
@@ -118,7 +119,14 @@ impl Group {
             .await
             .map_err(|error| stopped(id, &error))?;
         network.attach(address, raft.clone(), Arc::clone(&host), pledge);
-        let kept = keep(raft.clone(), Arc::clone(&host), timing.clone(), pledge);
+        let repairs = (Arc::clone(&network.repairs), address);
+        let kept = keep(
+            raft.clone(),
+            Arc::clone(&host),
+            timing.clone(),
+            pledge,
+            repairs,
+        );
         let keeper = tokio::spawn(kept);
         let inner = Inner {
             id,
@@ -152,6 +160,18 @@ impl Group {
     /// Bytes that came so far of a snapshot that this replica is being sent.
     pub(crate) fn receiving(&self) -> Option<u64> {
         self.inner.network.receiving(self.inner.address)
+    }
+
+    /// Whether this replica still lacks entries that it once had, so that it must neither lead nor serve reads.
+    pub(crate) fn is_being_repaired(&self) -> bool {
+        self.inner.network.repairs.is_running(self.inner.address)
+    }
+
+    /// Why this replica has stopped, if it has.
+    pub(crate) fn failure(&self) -> Option<GroupError> {
+        let metrics = self.inner.raft.metrics();
+        let failure = metrics.borrow_watched().running_state.clone().err();
+        failure.map(|error| stopped(self.inner.id, &error))
     }
 
     /// openraft's handle.
@@ -344,6 +364,9 @@ impl Group {
     /// `Stopped`.
     pub async fn elect(&self) -> Result<(), GroupError> {
         self.inner.pledge.over().await;
+        if self.is_being_repaired() {
+            return Ok(());
+        }
         let asked = self.inner.raft.trigger().elect(true).await;
         asked.map_err(|error| stopped(self.inner.id, &error))
     }
@@ -385,7 +408,9 @@ impl Group {
 
     /// Stops taking part. The log and the store keep what they have.
     pub async fn shutdown(&self) {
-        self.inner.network.detach(self.inner.address);
+        self.inner
+            .network
+            .detach(self.inner.address, &self.inner.host);
         if let Err(error) = self.inner.raft.shutdown().await {
             tracing::warn!(group = %self.inner.id, %error, "a group did not stop cleanly");
         }
@@ -469,9 +494,15 @@ fn stopped(group: GroupId, error: &Fatal<Config>) -> GroupError {
 
 /// Housekeeping of a group while it runs: elections once they are allowed, no ticks for a group of one that leads, and
 /// snapshots by the bytes applied.
-async fn keep(raft: Raft, host: Arc<Host>, timing: Timing, pledge: Pledge) {
+async fn keep(
+    raft: Raft,
+    host: Arc<Host>,
+    timing: Timing,
+    pledge: Pledge,
+    (repairs, address): (Arc<Repairs>, ReplicaAddress),
+) {
     pledge.over().await;
-    raft.runtime_config().elect(true);
+    raft.runtime_config().elect(!repairs.is_running(address));
     let mut metrics = raft.server_metrics();
     let mut ticking = true;
     loop {

@@ -5,6 +5,8 @@
 use std::sync::Arc;
 
 use cluster::store::GroupId;
+use openraft::RaftLogReader;
+use openraft::storage::RaftLogStorage;
 use openraft_rt_tokio::TokioRuntime;
 use tokio::sync::oneshot;
 use transport::span::SpanSink;
@@ -65,13 +67,12 @@ impl Opener {
         if let Some((index, _)) = purged
             && index + 1 > first_needed
         {
-            return Err(GroupError::Stopped {
-                group: id,
-                reason: format!(
-                    "E-store-behind-log: the log begins after entry {index}, the store ends at unit \
-                     {first_needed}; the state store of this node was lost or replaced"
-                ),
-            });
+            let reason = format!(
+                "E-store-behind-log: the log begins after entry {index}, the store ends at unit \
+                 {first_needed}; the state store of this node was lost or replaced"
+            );
+            self.network.repairs.note_stale(id, reason.clone());
+            return Err(GroupError::Stopped { group: id, reason });
         }
         let mut log = GroupLog::<TokioRuntime>::new(self.log.clone(), number(id));
         if let Some(applied) = host.last_applied() {
@@ -82,6 +83,49 @@ impl Opener {
             })?;
         }
         Group::open(address, &self.timing, &self.network, log, host).await
+    }
+
+    /// Decides to rebuild a damaged replica, which must be closed. [`Opener::prepare`] carries the decision out.
+    ///
+    /// # Errors
+    /// `Stopped` if the log cannot be read or the decision cannot be recorded.
+    pub(crate) async fn begin_rebuild(
+        &self,
+        address: ReplicaAddress,
+        cause: String,
+    ) -> Result<(), GroupError> {
+        let id = address.group();
+        let failed = |error| stopped(id, &error);
+        let mut log = GroupLog::<TokioRuntime>::new(self.log.clone(), number(id));
+        let last = log.get_log_state().await.map_err(failed)?.last_log_id;
+        let vote = log.read_vote().await.map_err(failed)?;
+        let repairs = &self.network.repairs;
+        repairs
+            .begin_rebuild(address, (last, vote), cause)
+            .map_err(failed)
+    }
+
+    /// Must precede the opening of a replica's store. If the replica is to be rebuilt, discards its state and its log
+    /// and keeps its vote. Every step can be repeated after a crash.
+    ///
+    /// # Errors
+    /// `Stopped` if the log or the store has failed.
+    pub(crate) async fn prepare(&self, address: ReplicaAddress) -> Result<(), GroupError> {
+        let (id, repairs) = (address.group(), &self.network.repairs);
+        repairs.forget(id, Some(address));
+        let Some(discard) = repairs.pending_discard(address) else {
+            return Ok(());
+        };
+        let failed = |error| stopped(id, &error);
+        repairs
+            .set_state_aside(id)
+            .map_err(|error| stopped(id, &error))?;
+        self.remove(id).await?;
+        if let Some(vote) = discard.vote {
+            let mut log = GroupLog::<TokioRuntime>::new(self.log.clone(), number(id));
+            log.save_vote(&vote.into()).await.map_err(failed)?;
+        }
+        repairs.end_discard(address).map_err(failed)
     }
 
     /// Starts what puts commands into the log of a group.
@@ -148,6 +192,11 @@ impl Opener {
             Err(_) => Err(stopped("the log was closed".to_owned())),
         }
     }
+}
+
+fn stopped(group: GroupId, error: &dyn std::error::Error) -> GroupError {
+    let reason = error.to_string();
+    GroupError::Stopped { group, reason }
 }
 
 /// A group's number in the log.

@@ -115,6 +115,8 @@ impl Timing {
             // A restarted leader may not know what was committed, so it stands for election again.
             enable_leader_restore: Some(false),
             enable_pre_vote: Some(true),
+            // `replication::client` passes a reversion on only after the follower has recorded and reported it.
+            allow_log_reversion: Some(true),
             backoff: "50ms 100ms 200ms ...500ms".to_owned(),
             ..openraft::Config::default()
         };

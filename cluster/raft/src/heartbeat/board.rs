@@ -10,7 +10,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use transport::{ClusterId, Incarnation, ShardId};
 
-use super::report::{Heartbeat, Removal, Report, Seeking};
+use super::report::{Health, Heartbeat, Removal, Report, Seeking};
 use crate::clock::NodeTime;
 use crate::rpc::encoding;
 use crate::types::NodeId;
@@ -36,6 +36,8 @@ struct Heard<T> {
 struct Book {
     seeking: BTreeMap<NodeId, Heard<Seeking>>,
     reports: BTreeMap<NodeId, Heard<Report>>,
+    /// From the last report of each node whose release sends it.
+    health: BTreeMap<NodeId, Health>,
     cluster: Option<ClusterId>,
     /// Another process that runs under this node's id.
     twin: Option<Report>,
@@ -90,7 +92,7 @@ impl HeartbeatBoard {
         self.book.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn hear(&self, hello: Heartbeat) {
+    pub(super) fn hear(&self, hello: Heartbeat, health: Option<Health>) {
         let at = Instant::now();
         match &hello {
             Heartbeat::Seeking(seeking) => self.time.heard(seeking.node, seeking.clock),
@@ -110,6 +112,8 @@ impl HeartbeatBoard {
             }
             Heartbeat::Report(what) if what.node != self.local => {
                 book.seeking.remove(&what.node);
+                book.health.remove(&what.node);
+                book.health.extend(health.map(|health| (what.node, health)));
                 book.reports.insert(what.node, Heard { what, at });
             }
             Heartbeat::Report(what) if self.is_twin(&what) => book.twin = Some(what),
@@ -195,6 +199,21 @@ impl HeartbeatBoard {
             .values()
             .map(|heard| heard.what.clone())
             .collect()
+    }
+
+    /// The reports of nodes that are not silent, whatever their cluster.
+    #[must_use]
+    pub fn recent_reports(&self) -> Vec<Report> {
+        let book = self.book();
+        let reports = book.reports.values();
+        let recent = reports.filter(|heard| heard.at.elapsed() < self.silent_after);
+        recent.map(|heard| heard.what.clone()).collect()
+    }
+
+    /// The health that another node reported last.
+    #[must_use]
+    pub fn health(&self, node: NodeId) -> Option<Health> {
+        self.book().health.get(&node).cloned()
     }
 
     /// Nodes that speak as members of this node's cluster now.

@@ -18,7 +18,7 @@ use crate::clock::NodeTime;
 use crate::rpc::{Endpoint, encoding};
 pub use board::{HeartbeatBoard, Leader, Process};
 pub(crate) use report::agreed;
-pub use report::{Heartbeat, Removal, Report, Seeking, ShardReport, SystemReport};
+pub use report::{Health, Heartbeat, Removal, Report, Seeking, ShardReport, SystemReport, Weight};
 
 /// Has this node tell all others how it is, soon. Clones ring the same bell.
 #[derive(Debug, Clone, Default)]
@@ -69,20 +69,65 @@ pub async fn listen(
 
 async fn receive(board: Arc<HeartbeatBoard>, mut subscription: Subscription) {
     while let Some(message) = subscription.receive().await {
-        match encoding::decode(&message.payload) {
-            Ok(hello) => board.hear(hello),
+        match decode(&message.payload) {
+            Ok((hello, health)) => board.hear(hello, health),
             Err(encoding::WireError::Version { found }) => board.note_strange(found),
             Err(error) => tracing::debug!(%error, "a hello was not read"),
         }
     }
 }
 
+fn decode(payload: &[u8]) -> Result<(Heartbeat, Option<Health>), encoding::WireError> {
+    match encoding::decode(payload) {
+        Ok((hello, health)) => Ok((hello, Some(health))),
+        Err(_) => Ok((encoding::decode(payload)?, None)),
+    }
+}
+
+/// Sends this node's report and health to all nodes.
+pub(crate) async fn report(endpoint: &Endpoint, report: Report, health: Health) {
+    let payload = encoding::encode(&(Heartbeat::Report(report), health));
+    publish(endpoint, payload).await;
+}
+
 /// Tells all nodes. A heartbeat that the bus does not take is made up for by the next.
 pub async fn tell(endpoint: &Endpoint, hello: &Heartbeat) {
-    let payload: Bytes = encoding::encode(hello);
+    publish(endpoint, encoding::encode(hello)).await;
+}
+
+async fn publish(endpoint: &Endpoint, payload: Bytes) {
     let subject = endpoint.subjects.hello();
     let bus = &endpoint.buses.control;
     if let Err(error) = bus.publish(subject, Headers::default(), payload).await {
         tracing::debug!(%error, "a hello was not sent");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use transport::{ClusterId, Incarnation};
+
+    use super::*;
+
+    #[test]
+    fn health_is_optional_for_senders_and_receivers() {
+        let hello = Heartbeat::Removal(Removal {
+            node: 1,
+            cluster: ClusterId([1; 16]),
+            incarnation: Incarnation(1),
+            version: 2,
+        });
+        let health = Health {
+            weight: Weight {
+                has_data: true,
+                members: 3,
+            },
+            damaged: vec![2],
+            problems: Vec::new(),
+        };
+        let with_health = encoding::encode(&(&hello, &health));
+        assert_eq!(encoding::decode(&with_health).as_ref(), Ok(&hello));
+        assert_eq!(decode(&with_health), Ok((hello.clone(), Some(health))));
+        assert_eq!(decode(&encoding::encode(&hello)), Ok((hello, None)));
     }
 }

@@ -3,10 +3,11 @@
 
 use cluster::StateHash;
 use cluster::agreement::Agreement;
+use cluster::store::GroupId;
 use serde::{Deserialize, Serialize};
 use transport::{ClusterId, Incarnation, ShardId};
 
-use crate::types::{NodeId, NodeInfo};
+use crate::types::{NodeId, NodeInfo, Problem};
 
 /// One word of a node to all.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,6 +75,39 @@ pub struct Report {
     pub clock: u64,
     /// Whether it found that its clock is not that of the others.
     pub wrong_clock: bool,
+}
+
+/// Follows a [`Report`] in the same message. Releases that do not know it ignore the trailing bytes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Health {
+    /// What the node's cluster holds.
+    pub weight: Weight,
+    /// The groups whose replica on this node is damaged, stopped or being rebuilt.
+    pub damaged: Vec<u32>,
+    /// What is wrong on this node.
+    pub problems: Vec<Problem>,
+}
+
+impl Health {
+    pub(crate) fn is_damaged(&self, group: GroupId) -> bool {
+        self.damaged.contains(&group.0)
+    }
+}
+
+/// Decides which of two clusters with the same name stays on the bus.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Weight {
+    /// Whether a program was ever deployed. Without one there are no instances and no messages.
+    pub has_data: bool,
+    /// The number of nodes.
+    pub members: u32,
+}
+
+impl Weight {
+    /// Whether this cluster gives way to `other`. A cluster with data never does.
+    pub(crate) fn yields_to(self, other: Self) -> bool {
+        !self.has_data && (other.has_data || other.members > self.members)
+    }
 }
 
 /// A node's replica of the system group.

@@ -38,7 +38,7 @@ pub enum BootstrapError {
     Identity(#[from] IdentityError),
     /// Another cluster has that name.
     #[error(
-        "E-other-cluster: nodes on this bus belong to the cluster {found}, this node to {own}; give this cluster another name, or start this node with an empty data folder to join the other"
+        "E-other-cluster: nodes on this bus belong to the cluster {found}, this node to {own}; stop the nodes of the cluster that you do not want, give this cluster another name, or start this node with an empty data folder to join the other"
     )]
     OtherCluster {
         /// Theirs.
@@ -179,7 +179,12 @@ impl Bootstrap<'_> {
     }
 
     fn say_what_is_missing(&self) {
-        if let Discovery::Expect(expected) = self.discovery {
+        if let Some(member) = self.board.recent_reports().first() {
+            self.progress.wait_for(format!(
+                "it waits to join the cluster {}, whose node `{}` is starting",
+                member.cluster, member.info.name
+            ));
+        } else if let Discovery::Expect(expected) = self.discovery {
             let heard = self.board.seeking(RECENT).len();
             self.progress.wait_for(format!(
                 "it looks for its cluster on the bus; {} of the {expected} nodes are there that begin one",
@@ -226,7 +231,8 @@ impl Bootstrap<'_> {
         if let Some(report) = reports.iter().find(begun) {
             return Ok(Some(Found::Promised(report.cluster)));
         }
-        let Some(report) = reports.iter().find(|report| report.serving) else {
+        let recent = self.board.recent_reports();
+        let Some(report) = recent.iter().find(|report| report.serving) else {
             return Ok(None);
         };
         // Promised to others: they will release this node, or begin another cluster.
@@ -263,6 +269,10 @@ impl Bootstrap<'_> {
         };
         let is_bound = identity.only_joins || identity.promise.is_some();
         if is_bound || searched < Duration::from_millis(self.limits.discovery_ms) {
+            return None;
+        }
+        // Members that wait for their quorum do not serve yet, but their cluster exists.
+        if !self.board.recent_reports().is_empty() {
             return None;
         }
         let seeking = self.board.seeking(RECENT);
@@ -369,24 +379,6 @@ fn largest_odd(nodes: usize) -> usize {
 pub fn check_version(board: &HeartbeatBoard) -> Result<(), BootstrapError> {
     match board.strange_version() {
         Some(found) => Err(BootstrapError::Version { found }),
-        None => Ok(()),
-    }
-}
-
-/// Refuses to go on where a serving node of this name belongs to another cluster.
-///
-/// # Errors
-/// `OtherCluster`.
-pub fn check_name(board: &HeartbeatBoard, own: ClusterId) -> Result<(), BootstrapError> {
-    let reports = board.reports();
-    let other = reports
-        .iter()
-        .find(|report| report.serving && report.cluster != own);
-    match other {
-        Some(report) => Err(BootstrapError::OtherCluster {
-            found: report.cluster,
-            own,
-        }),
         None => Ok(()),
     }
 }

@@ -12,7 +12,8 @@ use cluster::{SystemState, codes};
 use tokio::time::Instant;
 use transport::{ClusterId, ClusterName};
 
-use super::discovery::{Bootstrap, BootstrapError, Discovery, Found, check_name, check_version};
+use super::discovery::{Bootstrap, BootstrapError, Discovery, Found, check_version};
+use super::rivals;
 use crate::errors::ProposeError;
 use crate::group::Group;
 use crate::progress::Progress;
@@ -139,9 +140,9 @@ impl Joining<'_> {
         if let Some(own) = own {
             router.board.set_cluster(own);
             let is_known = state.members.contains_key(&transport::NodeId(node));
-            is_member = is_known && self.is_at_home(began) && !router.is_removed();
+            let is_current = is_known && self.is_at_home(began) && !router.is_removed();
             // After the look at who is there, so that nobody is counted who was not checked.
-            check_name(&router.board, own)?;
+            is_member = rivals::awaited(router, own, is_current)?.is_none() && is_current;
         }
         check_version(&router.board)?;
         if let Some(other) = router.board.twin() {
@@ -192,6 +193,10 @@ impl Joining<'_> {
         if router.board.system_incarnation() > system.incarnation {
             return false;
         }
+        // The entries that it replays may name members of long ago.
+        if system.group.is_being_repaired() {
+            return false;
+        }
         let (voters, _) = system.group.members();
         let needs_nobody = voters.len() == 1 && voters.contains(&router.endpoint.local);
         let listened = began.elapsed() >= Duration::from_millis(router.limits.discovery_ms);
@@ -210,6 +215,11 @@ impl Joining<'_> {
 
     fn say_what_is_missing(&self, state: &SystemState) {
         let local = transport::NodeId(self.router.endpoint.local);
+        let own = self.keeper.cluster();
+        if let Some(Ok(Some(other))) = own.map(|own| rivals::awaited(self.router, own, false)) {
+            let what = format!("the empty cluster {other} has the same name, and has to give way");
+            return self.progress.wait_for(what);
+        }
         let what = match (self.entrance, self.router.system()) {
             (Entrance::Join(cluster), _) => {
                 format!("it has asked the cluster {cluster} to take it in")
@@ -239,7 +249,9 @@ impl Joining<'_> {
         };
         let request = Request::Join { member, cluster };
         let deadline = Duration::from_millis(router.limits.request_ms);
-        for report in router.board.reports().iter().filter(|one| one.serving) {
+        let mut members = router.board.reports();
+        members.retain(|one| one.serving && one.cluster == cluster);
+        for report in members {
             match rpc::ask(&router.endpoint, report.node, &request, deadline).await {
                 Ok(Response::Joined) => return Ok(()),
                 Ok(Response::Failed(ProposeError::Unavailable { reason }))

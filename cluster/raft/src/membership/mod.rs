@@ -5,3 +5,4 @@
 pub(crate) mod announce;
 pub mod discovery;
 pub(crate) mod join;
+pub mod rivals;

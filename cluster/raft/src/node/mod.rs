@@ -37,13 +37,14 @@ use crate::payloads::PayloadStatistics;
 use crate::placement;
 use crate::replicas::system_recovery;
 use crate::replication::OutgoingStatistics;
+use crate::replication::repairs::RepairStatistics;
 use crate::routing::Router;
 use crate::rpc::CallHandler;
 use crate::state_machine::activity::WorkerActivity;
 use crate::state_machine::memory::MemoryStatistics;
 use crate::state_machine::news::{News, Topic, TopicNews};
-use crate::status::{ReplicaStatus, Status};
-use crate::types::NodeId;
+use crate::status::{ProblemSource, ReplicaStatus, Status};
+use crate::types::{NodeId, Problem};
 pub use config::Config;
 pub use error::StartError;
 use parts::Parts;
@@ -203,10 +204,11 @@ impl Groups {
         })
     }
 
-    /// Whether this node holds a replica of a shard.
+    /// Whether this node holds a replica of a shard. One that is being rebuilt does not count.
     #[must_use]
     pub fn holds(&self, shard: ShardId) -> bool {
-        self.router().local(shard).is_some()
+        let local = self.router().local(shard);
+        local.is_some_and(|local| !local.group.is_being_repaired())
     }
 
     /// A reader of a shard whose replica is here. If `linearisable`, it sees everything that was
@@ -275,6 +277,24 @@ impl Groups {
         (sum, self.inner.history_bytes_max)
     }
 
+    /// Counts of this node's damaged replicas, and of their repairs.
+    #[must_use]
+    pub fn repairs(&self) -> RepairStatistics {
+        let overview = &self.inner.parts.overview;
+        overview.repairs.statistics(&overview.groups())
+    }
+
+    /// What is wrong on this node.
+    #[must_use]
+    pub fn problems(&self) -> Vec<Problem> {
+        self.inner.parts.overview.health().problems
+    }
+
+    /// Adds the problems that `source` lists to every report of this node. Only the first source counts.
+    pub fn set_problem_source(&self, source: ProblemSource) {
+        let _ = self.inner.parts.overview.other_problems.set(source);
+    }
+
     /// Snapshots that this node sends to others.
     #[must_use]
     pub fn snapshots(&self) -> OutgoingStatistics {
@@ -292,8 +312,7 @@ impl Groups {
     #[must_use]
     pub fn census(&self) -> BTreeMap<Address, Census> {
         let mut all = BTreeMap::<Address, Census>::new();
-        let led = self.router().locals().into_iter();
-        for local in led.filter(|local| local.group.leads()) {
+        for local in self.router().led() {
             let counted = query::census(&*local.reader, None, None);
             for (name, census) in counted.ok().flatten().unwrap_or_default() {
                 all.entry(name).or_default().add(&census);
@@ -317,8 +336,7 @@ impl Groups {
     /// What the shards that this node leads count by name. One that cannot be read counts nothing.
     fn sums(&self, count: fn(&dyn StateRead) -> Counted) -> BTreeMap<Address, u64> {
         let mut all = BTreeMap::<Address, u64>::new();
-        let led = self.router().locals().into_iter();
-        for local in led.filter(|local| local.group.leads()) {
+        for local in self.router().led() {
             for (name, number) in count(&*local.reader).unwrap_or_default() {
                 *all.entry(name).or_default() += number;
             }

@@ -2,7 +2,7 @@
 //! them. Guarantees: no room below knows this list.
 
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use cluster::SystemState;
 use tokio::sync::watch;
@@ -95,6 +95,8 @@ impl Parts {
             quarantine: Arc::clone(&quarantine),
             log: prepared.log.clone(),
             time: Arc::clone(router.board.time()),
+            repairs: Arc::clone(&prepared.network.repairs),
+            other_problems: OnceLock::new(),
         });
         let system = SystemGroup {
             groups: Arc::clone(&opener),

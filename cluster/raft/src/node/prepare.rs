@@ -18,7 +18,9 @@ use crate::membership::join;
 use crate::payloads::{PayloadStore, Payloads};
 use crate::ports::blocking;
 use crate::records::identity::{Identity, IdentityError, IdentityFile, Keeper};
+use crate::records::incarnations::Incarnations;
 use crate::replication::Network;
+use crate::replication::repairs::Repairs;
 use crate::replication::server::{self, Server};
 use crate::rpc::Endpoint;
 use crate::state_machine::spool;
@@ -101,20 +103,31 @@ async fn connect(
         store: payloads,
         endpoint: Arc::clone(&endpoint),
     };
+    let (disk, stores) = (Arc::clone(&ports.identity_disk), Arc::clone(&ports.stores));
+    let repairs = Repairs::open(disk, stores, local).map_err(IdentityError::Io)?;
     Ok(Network::new(
         endpoint,
         timing,
         spool_disk,
         Arc::new(payloads),
+        Arc::new(repairs),
     ))
 }
 
-/// The identity of before; a new one for a new node, and for one whose log was lost.
+/// The identity of before; a new one for a new node, and for one whose log was lost or whose cluster dissolved.
 fn identify(config: &Config, ports: &Ports, file: &IdentityFile) -> Result<Identity, StartError> {
     let Some(identity) = file.load()? else {
         return Ok(Identity::fresh(&*ports.entropy));
     };
     let files = ports.log_disk.list().map_err(IdentityError::Io)?;
+    if identity.is_unattached() {
+        for name in files {
+            ports.log_disk.remove(&name).map_err(IdentityError::Io)?;
+        }
+        ports.log_disk.sync_directory().map_err(IdentityError::Io)?;
+        Incarnations::clear(&*ports.identity_disk).map_err(IdentityError::Io)?;
+        return join_as_new_node(ports);
+    }
     if !identity.log_used || !files.is_empty() {
         return Ok(identity);
     }
@@ -127,6 +140,11 @@ fn identify(config: &Config, ports: &Ports, file: &IdentityFile) -> Result<Ident
         node = identity.node,
         "the log of this node is gone; it never votes under its old id again and joins as a new node"
     );
+    join_as_new_node(ports)
+}
+
+/// Removes the state that belonged to a log that is gone, and makes an identity that never founds a cluster.
+fn join_as_new_node(ports: &Ports) -> Result<Identity, StartError> {
     for group in ports.stores.groups().map_err(|error| store_error(&error))? {
         ports
             .stores

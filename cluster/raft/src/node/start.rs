@@ -17,7 +17,7 @@ use super::prepare::prepare;
 use super::requests::Answers;
 use super::tasks::{Running, Tasks};
 use crate::membership::announce;
-use crate::membership::discovery::Bootstrap;
+use crate::membership::discovery::{Bootstrap, Discovery};
 use crate::membership::join::{self, Entrance, Joining};
 use crate::placement;
 use crate::replicas::{report, system_recovery};
@@ -72,9 +72,13 @@ async fn serve(
     tasks: &mut Tasks,
 ) -> Result<(), StartError> {
     let entrance = enter(config, ports, parts).await?;
+    if let Some(cluster) = parts.keeper.cluster() {
+        parts.router.board.set_cluster(cluster);
+    }
     match config.recover_system {
         true => parts.system.go_on_alone(&config.info).await?,
-        false => parts.system.open().await?,
+        false if config.discovery == Discovery::Alone => parts.system.open().await?,
+        false => parts.system.open_or_rebuild(&parts.router).await?,
     }
     begin(config, parts, &entrance).await?;
     take_part(config, parts, &entrance, tasks).await
@@ -91,7 +95,7 @@ async fn take_part(
     let (keeper, founding) = (&parts.keeper, &config.founding);
     tasks.spawn(system_recovery::follow(
         Arc::clone(&parts.system),
-        Arc::clone(&router.board),
+        Arc::clone(router),
     ));
     tasks.spawn(placement::run(
         Arc::clone(&parts.overview),

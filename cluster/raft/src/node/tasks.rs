@@ -11,6 +11,7 @@ use crate::group::Group;
 use crate::health;
 use crate::heartbeat::Listening;
 use crate::log::LogThreads;
+use crate::membership::rivals;
 use crate::placement::moves;
 use crate::ports::blocking;
 use crate::replicas::{quarantine, reconcile};
@@ -66,7 +67,8 @@ impl Tasks {
         self.spawn(health::clock::watch(router(), clock, report.clone()));
         self.spawn(reconcile::run(Arc::clone(&parts.replicas)));
         self.spawn(health::disk_space::watch(log(), router(), report.clone()));
-        self.spawn(health::fatal::watch(log(), router(), fatal));
+        self.spawn(health::fatal::watch(log(), router(), Arc::clone(&fatal)));
+        self.spawn(rivals::watch(router(), Arc::clone(&parts.keeper), fatal));
         self.spawn(health::payloads::run(payloads, log(), router()));
         self.spawn(moves::run(router()));
         self.spawn(health::removal::watch(router()));

@@ -67,6 +67,16 @@ impl Identity {
         }
     }
 
+    /// Leaves an empty cluster. The next start discards the node's data, and joins an existing cluster.
+    pub(crate) fn dissolve(&mut self) {
+        (self.cluster, self.promise, self.only_joins) = (None, None, true);
+    }
+
+    /// Whether the node belongs to no cluster and may found none, so that nothing in its data folder matters.
+    pub(crate) fn is_unattached(&self) -> bool {
+        self.only_joins && self.cluster.is_none() && self.promise.is_none()
+    }
+
     /// This incarnation of the node.
     #[must_use]
     pub fn incarnation(&self) -> Incarnation {

@@ -67,6 +67,11 @@ impl Incarnations {
         })
     }
 
+    /// Forgets everything that was noted, for a node that starts again without data.
+    pub(crate) fn clear(disk: &dyn Disk) -> io::Result<()> {
+        super::file::remove(disk, FILE)
+    }
+
     fn known(&self) -> MutexGuard<'_, Known> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -2,6 +2,7 @@
 //! of its replicas are in quarantine. The start of a node reads them first. Guarantees: a change survives a crash
 //! when it returns, and a damaged file is refused. Left to others: the log and the state.
 
+pub(crate) mod file;
 pub mod identity;
 pub mod incarnations;
 pub mod quarantine;

@@ -13,8 +13,9 @@ use std::time::{Duration, Instant};
 use cluster::store::GroupId;
 use transport::ShardId;
 
+use super::file::{self, remove, write};
 use crate::limits::EVIDENCE_MAX;
-use crate::ports::disk::{Disk, Fill};
+use crate::ports::disk::Disk;
 use crate::types::{DIVERGED, Divergence, NodeId, group_of};
 
 /// How long a replica rests that was found to differ for the second time.
@@ -190,23 +191,6 @@ fn evidence(divergence: &Divergence) -> Vec<u8> {
     text.into_bytes()
 }
 
-/// Writes a file whole; what has that name is replaced.
-fn write(disk: &dyn Disk, name: &str, bytes: &[u8]) -> io::Result<()> {
-    let next = format!("next-{name}");
-    remove(disk, &next)?;
-    let file = disk.create(&next, bytes.len() as u64, Fill::Reserve)?;
-    file.write_at(0, bytes)?;
-    file.sync_data()?;
-    disk.rename(&next, name)
-}
-
-fn remove(disk: &dyn Disk, name: &str) -> io::Result<()> {
-    match disk.remove(name) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        _ => Ok(()),
-    }
-}
-
 /// Version, checksum, record.
 fn encode(local: NodeId, divergence: &Divergence) -> Vec<u8> {
     let record = postcard::to_stdvec(&(local, divergence)).expect("postcard encodes a divergence");
@@ -217,10 +201,7 @@ fn encode(local: NodeId, divergence: &Divergence) -> Vec<u8> {
 }
 
 fn read(disk: &dyn Disk, name: &str) -> Result<(NodeId, Divergence), QuarantineError> {
-    let file = disk.open(name)?;
-    let mut bytes = vec![0; file.length_bytes()? as usize];
-    file.read_at(0, &mut bytes)?;
-    decode(&bytes).map_err(|reason| QuarantineError::Corrupt {
+    decode(&file::read(disk, name)?).map_err(|reason| QuarantineError::Corrupt {
         name: name.to_owned(),
         reason,
     })

@@ -5,6 +5,7 @@
 
 pub(crate) mod open;
 pub(crate) mod quarantine;
+mod rebuild;
 pub(crate) mod reconcile;
 pub(crate) mod report;
 pub(crate) mod system_group;

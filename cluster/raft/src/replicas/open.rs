@@ -59,6 +59,9 @@ impl ReplicaOpener {
         identity: ShardIdentity,
         number: u16,
     ) -> Result<Arc<LocalShard>, GroupError> {
+        let address =
+            ReplicaAddress::new(group_of(identity.shard), identity.incarnation).numbered(number);
+        self.groups.prepare(address).await?;
         let news = NewsBoard::new(self.limits.news_capacity);
         let (events, driven) = mpsc::unbounded_channel();
         let local = self.router.endpoint.local;
@@ -77,8 +80,6 @@ impl ReplicaOpener {
         };
         let (host, reader) = self.open_machine(identity, machine).await?;
         host.tell_at(&news);
-        let address =
-            ReplicaAddress::new(group_of(identity.shard), identity.incarnation).numbered(number);
         let group = self.groups.open(address, Arc::clone(&host)).await?;
         let proposer = self.groups.propose_to(&group, &time);
         let parts = DriverParts {

@@ -43,6 +43,13 @@ impl Replicas {
             assignment.is_some_and(|assignment| !self.belongs_here(assignment))
         })
         .await;
+        for (shard, assignment) in &state.shards {
+            match self.belongs_here(assignment) {
+                true => self.close_if_damaged(*shard, assignment).await,
+                false if self.open.shard(*shard).is_some() => {}
+                false => self.groups.network.repairs.forget(group_of(*shard), None),
+            }
+        }
         for (shard, assignment) in &wanted {
             let Some(local) = self.open.shard(*shard) else {
                 continue;
@@ -108,6 +115,8 @@ impl Replicas {
             Ok(local) => local,
             Err(error) => {
                 tracing::error!(%shard, %error, "a shard does not open on this node");
+                let repairs = &self.groups.network.repairs;
+                repairs.note_open_error(group_of(shard), error.to_string());
                 return;
             }
         };

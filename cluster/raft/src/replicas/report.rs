@@ -10,7 +10,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 
 use crate::group::Group;
 use crate::group::replica::LocalShard;
-use crate::heartbeat::{self, Heartbeat, Report, ReportSoon, ShardReport, SystemReport, agreed};
+use crate::heartbeat::{self, Report, ReportSoon, ShardReport, SystemReport, agreed};
 use crate::records::identity::Keeper;
 use crate::status::Overview;
 use crate::types::NodeInfo;
@@ -37,6 +37,7 @@ impl Reporter {
             quarantine,
             log,
             time,
+            ..
         } = &*self.overview;
         let system = router.system()?;
         let system = SystemReport {
@@ -70,7 +71,7 @@ impl Reporter {
     pub(crate) async fn tell(&self) {
         if let Some(report) = self.report() {
             let endpoint = &self.overview.router.endpoint;
-            heartbeat::tell(endpoint, &Heartbeat::Report(report)).await;
+            heartbeat::report(endpoint, report, self.overview.health()).await;
         }
     }
 

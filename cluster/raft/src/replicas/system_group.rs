@@ -44,6 +44,13 @@ impl SystemGroup {
     pub(crate) async fn open(&self) -> Result<(), ReplicaError> {
         let states = self.states.clone();
         let incarnation = self.incarnations.of(SYSTEM);
+        let address = ReplicaAddress::new(SYSTEM, incarnation);
+        self.groups.prepare(address).await?;
+        // A replica that is rebuilt replays old shard maps. The node must not act on them.
+        let version_min = match self.groups.network.repairs.is_running(address) {
+            true => states.borrow().version,
+            false => 0,
+        };
         let lane = Lane::new(Arc::clone(&self.apply), SYSTEM.0);
         let stores = Arc::clone(&self.stores);
         let home = lane.clone();
@@ -51,17 +58,15 @@ impl SystemGroup {
         let stamps = Arc::clone(&time);
         let opened = lane
             .run(move || -> Result<Arc<Host>, MachineError> {
-                let machine = SystemMachine::open(stores.open(SYSTEM)?, states, stamps)?;
+                let machine =
+                    SystemMachine::open(stores.open(SYSTEM)?, states, version_min, stamps)?;
                 Host::new(Box::new(machine), home, None)
             })
             .await;
         let host = opened
             .map_err(|error| ReplicaError::State(error.to_string()))?
             .map_err(|error| ReplicaError::State(error.to_string()))?;
-        let group = self
-            .groups
-            .open(ReplicaAddress::new(SYSTEM, incarnation), host)
-            .await?;
+        let group = self.groups.open(address, host).await?;
         let proposer = self.groups.propose_to(&group, &time);
         hurry(&group, self.local()).await?;
         self.replicas.set_system(LocalSystem {

@@ -12,7 +12,6 @@ use transport::Incarnation;
 use super::ReplicaError;
 use super::system_group::SystemGroup;
 use crate::errors::GroupError;
-use crate::heartbeat::HeartbeatBoard;
 use crate::routing::Router;
 use crate::types::{NodeInfo, SYSTEM};
 
@@ -47,12 +46,17 @@ impl SystemGroup {
     }
 }
 
-/// Begins anew as a learner wherever a newer incarnation is heard of, for as long as this node runs.
-pub(crate) async fn follow(system: Arc<SystemGroup>, board: Arc<HeartbeatBoard>) {
+/// Begins anew as a learner wherever a newer incarnation is heard of, and rebuilds a damaged replica, for as long as
+/// this node runs.
+pub(crate) async fn follow(system: Arc<SystemGroup>, router: Arc<Router>) {
+    let board = &router.board;
     loop {
         board.changed(LOOK).await;
         let incarnation = board.system_incarnation();
         if incarnation <= system.incarnations.of(SYSTEM) {
+            if let Err(error) = system.rebuild_if_damaged(&router).await {
+                tracing::error!(%error, "cannot rebuild the damaged replica of the system group");
+            }
             continue;
         }
         tracing::warn!(%incarnation, "the system group goes on in a new incarnation; this node joins it");

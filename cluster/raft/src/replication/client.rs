@@ -25,7 +25,9 @@ use super::failures::{call_error, network_error, refused};
 use super::messages::{
     ReplicaAddress, Request, Response, WireAppend, WireTransfer, WireVoteRequest,
 };
+use super::repairs::LOG_REVERTED;
 use super::{CallError, Network, snapshots};
+use crate::errors::group_name;
 use crate::state_machine::host::{Snapshot, SnapshotData};
 use crate::types::{Config, LogId, NodeInfo, Reference, ReplicaId, SYSTEM, Vote, units};
 
@@ -165,6 +167,16 @@ impl Appender {
         if response == Response::AppendedAwaited {
             self.awaited.raise(units(last));
         }
+        if response == Response::Conflict && self.purpose == Purpose::Heartbeat {
+            tracing::warn!(
+                code = LOG_REVERTED,
+                group = group_name(self.group.group()),
+                node = self.peer.node(),
+                index = previous.map(|id| id.index()),
+                "a replica no longer has entries that it acknowledged; the leader sends them again"
+            );
+            self.network.payloads.doubt(self.peer.node());
+        }
         match response {
             Response::NoGroup | Response::Failed(_) => {
                 self.network.payloads.doubt(self.peer.node());
@@ -187,14 +199,14 @@ impl Appender {
 struct Acknowledged(Arc<Mutex<(Option<Vote>, Option<LogId>)>>);
 
 impl Acknowledged {
-    /// What openraft is told of an answer to the leader of `vote`.
+    /// Filters an answer to the leader of `vote` before openraft sees it.
     ///
-    /// A peer that refuses what it has acknowledged would have lost entries, and openraft ends the group of such a leader.
-    /// But an append may have overtaken the one before it where the bus changed from one connection to another, or another
-    /// process may answer that runs with a copy of the peer's data, until one of the two ends. So it is sent again.
+    /// A conflict about an acknowledged entry makes openraft forget the peer's progress and send the log again. For a
+    /// pipelined append such a conflict proves nothing, because the append may have overtaken its predecessor, so it
+    /// is retried. A heartbeat is sent after the acknowledgement that it names, so its conflict proves the loss.
     fn check(
         &self,
-        vote: Vote,
+        (vote, purpose): (Vote, Purpose),
         answer: Result<StreamAppendResult<Config>, RPCError<Config>>,
     ) -> Result<StreamAppendResult<Config>, RPCError<Config>> {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -202,8 +214,12 @@ impl Acknowledged {
             *known = (Some(vote), None);
         }
         match answer {
+            Ok(Err(StreamAppendError::Conflict(_))) if purpose == Purpose::Heartbeat => {
+                known.1 = None;
+                answer
+            }
             Ok(Err(StreamAppendError::Conflict(previous))) if Some(previous) <= known.1 => {
-                Err(network_error("a peer refuses what it has acknowledged"))
+                Err(network_error("an append overtook its predecessor"))
             }
             Ok(Ok(last)) => {
                 known.1 = last.max(known.1);
@@ -314,10 +330,10 @@ impl RaftNetworkV2<Config> for Client {
                 }
             })
             .buffered(in_flight);
-        let acknowledged = self.acknowledged.clone();
+        let (acknowledged, purpose) = (self.acknowledged.clone(), self.purpose);
         let answers = answers.map(move |answer: Result<_, RPCError<Config>>| {
             let (vote, answer) = answer?;
-            acknowledged.check(vote, answer)
+            acknowledged.check((vote, purpose), answer)
         });
         let answers: BoxStream<'s, _> = Box::pin(answers);
         Box::pin(std::future::ready(Ok(answers)))
@@ -378,23 +394,26 @@ mod tests {
     use crate::types::LeaderId;
 
     #[test]
-    fn a_peer_that_refuses_what_it_acknowledged_to_the_same_leader_is_asked_again() {
+    fn only_a_heartbeat_proves_that_a_peer_lost_acknowledged_entries() {
         let leader = LeaderId {
             term: 1,
             node_id: 1.into(),
         };
         let id = |index| LogId::new(leader, index);
-        let vote = |term| Vote::new_committed(term, 1.into());
+        let vote = |term| (Vote::new_committed(term, 1.into()), Purpose::Log);
         let (acknowledged, conflict) = (Acknowledged::default(), |index| {
             Ok(Err(StreamAppendError::Conflict(id(index))))
         });
         let is_told = |answer| matches!(answer, Ok(Err(StreamAppendError::Conflict(_))));
         assert!(is_told(acknowledged.check(vote(1), conflict(3))));
         assert!(acknowledged.check(vote(1), Ok(Ok(Some(id(3))))).is_ok());
-        // The heartbeats' client is another one.
         let other = acknowledged.clone();
         assert!(other.check(vote(1), conflict(3)).is_err());
         assert!(is_told(other.check(vote(1), conflict(4))));
+        let heartbeat = (vote(1).0, Purpose::Heartbeat);
+        assert!(is_told(other.check(heartbeat, conflict(3))));
+        assert!(is_told(acknowledged.check(vote(1), conflict(2))));
+        assert!(acknowledged.check(vote(1), Ok(Ok(Some(id(3))))).is_ok());
         // In a later term what was acknowledged may be gone: another leader had other entries.
         assert!(is_told(acknowledged.check(vote(3), conflict(3))));
     }

@@ -175,6 +175,11 @@ impl WireVoteRequest {
         }
     }
 
+    /// The end of the candidate's log.
+    pub(super) fn last(&self) -> Option<LogId> {
+        self.last.map(Into::into)
+    }
+
     /// Whether the leader itself asked for this election.
     pub(super) const fn is_transfer(&self) -> bool {
         self.is_transfer

@@ -13,6 +13,7 @@ pub mod messages;
 pub(crate) mod pledge;
 mod quorum;
 mod release;
+pub mod repairs;
 pub mod server;
 mod snapshots;
 
@@ -36,6 +37,7 @@ pub use failures::CallError;
 use messages::{ReplicaAddress, Request, Response};
 use pledge::Pledge;
 use quorum::Hearing;
+use repairs::Repairs;
 pub use snapshots::OutgoingStatistics;
 use snapshots::{Incoming, Outgoing};
 
@@ -98,6 +100,8 @@ pub struct Network {
     pieces: Pieces,
     /// What stands beside the log.
     pub(crate) payloads: Arc<Payloads>,
+    /// Replicas of this node that are damaged or being repaired.
+    pub(crate) repairs: Arc<Repairs>,
     outgoing: Outgoing,
     /// Where snapshots are kept while they arrive.
     spool_disk: Arc<dyn Disk>,
@@ -111,6 +115,7 @@ impl Network {
         timing: NetworkTiming,
         spool_disk: Arc<dyn Disk>,
         payloads: Arc<Payloads>,
+        repairs: Arc<Repairs>,
     ) -> Arc<Self> {
         let outgoing = Outgoing::new(timing.snapshots_at_a_time, timing.snapshot_bytes_per_second);
         Arc::new(Self {
@@ -123,6 +128,7 @@ impl Network {
             incoming: Mutex::default(),
             pieces: Pieces::default(),
             payloads,
+            repairs,
             spool_disk,
         })
     }
@@ -140,9 +146,16 @@ impl Network {
         groups.insert(group, Member { raft, host, pledge });
     }
 
-    /// Answers requests for `group` with `NoGroup` from now on.
-    pub(crate) fn detach(&self, group: ReplicaAddress) {
+    /// Answers requests for `group` with `NoGroup` from now on, unless a rebuilt replica with another host has taken
+    /// over the address.
+    pub(crate) fn detach(&self, group: ReplicaAddress, host: &Arc<Host>) {
         let mut groups = self.groups.write().unwrap_or_else(PoisonError::into_inner);
+        if groups
+            .get(&group)
+            .is_some_and(|member| !Arc::ptr_eq(&member.host, host))
+        {
+            return;
+        }
         groups.remove(&group);
         let mut incoming = self.incoming.lock().unwrap_or_else(PoisonError::into_inner);
         let unfinished = incoming.remove(&group);

@@ -78,7 +78,7 @@ async fn take(network: &Arc<Network>, channel: RaftChannel, message: BusMessage)
     };
     let mut started = Vec::with_capacity(requests.len());
     for (group, request) in requests {
-        started.push(Started::new(network, group, request).await);
+        started.push(Started::new(network, channel, group, request).await);
     }
     let all_done = started.iter().all(|one| matches!(one, Started::Done(_)));
     let answer = answer(Arc::clone(network), channel, message, started);
@@ -113,11 +113,16 @@ enum Started {
 
 impl Started {
     /// The request is in the core's queue after this, which keeps the order.
-    async fn new(network: &Arc<Network>, group: ReplicaAddress, request: Request) -> Self {
+    async fn new(
+        network: &Arc<Network>,
+        channel: RaftChannel,
+        group: ReplicaAddress,
+        request: Request,
+    ) -> Self {
         let Some(member) = network.member(group) else {
             return Self::Done(Response::NoGroup);
         };
-        match begin(handle(Arc::clone(network), group, member, request)).await {
+        match begin(handle(Arc::clone(network), channel, group, member, request)).await {
             Ok(response) => Self::Done(response),
             Err(waiting) => Self::Waiting(waiting),
         }
@@ -133,6 +138,7 @@ impl Started {
 
 async fn handle(
     network: Arc<Network>,
+    channel: RaftChannel,
     group: ReplicaAddress,
     member: Member,
     request: Request,
@@ -141,8 +147,16 @@ async fn handle(
     match request {
         Request::Vote(vote) if pledge.holds() && !vote.is_transfer() => refuse_vote(&raft),
         Request::PreVote(_) if pledge.holds() => refuse_vote(&raft),
+        Request::Vote(vote) | Request::PreVote(vote)
+            if !network.repairs.allows_vote(group, vote.last()) =>
+        {
+            refuse_vote(&raft)
+        }
+        Request::Transfer(_) if network.repairs.is_running(group) => {
+            Response::Transfer(Err("the replica is being rebuilt".to_owned()))
+        }
         Request::Append(append) => match append.into_request() {
-            Ok(request) => take_entries(&network, &raft, &host, request).await,
+            Ok(request) => take_entries(&network, (channel, group), &raft, &host, request).await,
             Err(error) => Response::Failed(error.to_string()),
         },
         Request::Vote(vote) => match raft.vote(vote.into_request()).await {
@@ -181,6 +195,7 @@ fn refuse_vote(raft: &Raft) -> Response {
 /// nothing that it never had.
 async fn take_entries(
     network: &Network,
+    (channel, replica): (RaftChannel, ReplicaAddress),
     raft: &Raft,
     host: &Host,
     request: AppendEntriesRequest<Config>,
@@ -189,8 +204,28 @@ async fn take_entries(
     let Some(_claims) = network.payloads.store.claim(named) else {
         return Response::Failed("E-payload-missing: an entry came without its payload".to_owned());
     };
-    match raft.append_entries(request).await {
+    let (previous, committed) = (request.prev_log_id, request.leader_commit);
+    let last = request.entries.last().map(|entry| entry.log_id);
+    let response = match raft.append_entries(request).await {
         Ok(result) => Response::appended(&result, host.is_watched()),
-        Err(error) => Response::Failed(error.to_string()),
+        Err(error) => return Response::Failed(error.to_string()),
+    };
+    let repairs = &network.repairs;
+    match response {
+        // Only heartbeats use this channel, and a heartbeat names the last entry that this replica acknowledged. The
+        // leader forgets that entry when it receives the conflict, so the replica has to record it first.
+        Response::Conflict if channel == RaftChannel::Vote => {
+            if let Err(error) = repairs.begin_after_reversion(replica, previous, committed) {
+                return Response::Failed(error.to_string());
+            }
+            raft.runtime_config().elect(false);
+        }
+        Response::Appended | Response::AppendedAwaited
+            if repairs.advance(replica, last.or(previous)) =>
+        {
+            raft.runtime_config().elect(true);
+        }
+        _ => {}
     }
+    response
 }

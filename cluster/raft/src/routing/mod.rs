@@ -19,7 +19,7 @@ use transport::{Incarnation, ShardId};
 use crate::errors::{ProposeError, group_name, propose_error};
 use crate::group::Group;
 use crate::group::replica::{LocalShard, LocalSystem, OpenReplicas};
-use crate::heartbeat::{HeartbeatBoard, Leader};
+use crate::heartbeat::{HeartbeatBoard, Leader, Weight};
 use crate::limits::ClusterLimits;
 use crate::rpc::{self, Endpoint, Request, Response};
 use crate::state_machine::machine::Protocol;
@@ -47,6 +47,16 @@ impl Router {
     /// The system group, once it runs here.
     pub(crate) fn system(&self) -> Option<LocalSystem> {
         self.open.system()
+    }
+
+    /// What this node's cluster holds, as far as this node knows.
+    pub(crate) fn weight(&self) -> Weight {
+        // Raft knows the members before the state does.
+        let members = self.system().map_or(0, |one| one.group.members().1.len());
+        Weight {
+            has_data: !self.states.borrow().programs.is_empty(),
+            members: members as u32,
+        }
     }
 
     /// Whether a node is this one, or was heard lately.
@@ -80,6 +90,13 @@ impl Router {
         let local = self.local(shard);
         let own = local.and_then(|local| self.known(local.incarnation, &local.group));
         best(own, self.board.leader_of(shard))
+    }
+
+    /// The shards that this node leads with a quorum. Raft alone would count a leader that has lost its followers.
+    pub(crate) fn led(&self) -> Vec<Arc<LocalShard>> {
+        let mut locals = self.locals();
+        locals.retain(|local| self.leader_of(local.id) == Some(self.endpoint.local));
+        locals
     }
 
     /// The node that leads the system group, by what this node knows.
@@ -332,7 +349,7 @@ impl Router {
         let Some(local) = self.local(shard) else {
             return Err(self.not_leader(shard));
         };
-        if local.standing.divergence().is_some() {
+        if local.standing.divergence().is_some() || local.group.is_being_repaired() {
             return Err(self.not_leader(shard));
         }
         local.standing.check()?;

@@ -17,27 +17,32 @@ use crate::errors::MachineError;
 pub struct SystemMachine {
     system: Option<System>,
     states: watch::Sender<Arc<SystemState>>,
+    version_min: u64,
     time: Arc<ShardTime>,
 }
 
 impl SystemMachine {
-    /// The state in that store; `states` gets it now and after every change, `time` its time.
+    /// The state in that store; `states` gets it now and after every change, unless its version is below
+    /// `version_min`. `time` gets its time.
     ///
     /// # Errors
     /// Where the store cannot be read.
     pub fn open(
         store: Box<dyn StateStore>,
         states: watch::Sender<Arc<SystemState>>,
+        version_min: u64,
         time: Arc<ShardTime>,
     ) -> Result<Self, MachineError> {
         let system = System::open(store).map_err(broken)?;
-        states.send_replace(Arc::new(system.state().clone()));
         time.observe(system.state().time_ms);
-        Ok(Self {
+        let mut machine = Self {
             system: Some(system),
             states,
+            version_min,
             time,
-        })
+        };
+        machine.publish();
+        Ok(machine)
     }
 
     fn system(&mut self) -> &mut System {
@@ -48,7 +53,9 @@ impl SystemMachine {
 
     fn publish(&mut self) {
         let state = Arc::new(self.system().state().clone());
-        self.states.send_replace(state);
+        if state.version >= self.version_min {
+            self.states.send_replace(state);
+        }
     }
 }
 

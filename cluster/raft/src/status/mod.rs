@@ -2,6 +2,7 @@
 //! the reports of the others come before it; the gateway, for people, after it. Guarantees: an answer
 //! without asking anybody, so that it comes also where others are down. Left to others: showing it.
 
+mod health;
 mod overview;
 
 use std::time::Duration;
@@ -11,8 +12,9 @@ use cluster::placement::{Move, Place, Reason};
 use cluster::system::Member;
 use transport::{ClusterId, Incarnation, ShardId};
 
-use crate::types::NodeId;
+use crate::types::{NodeId, Problem};
 pub(crate) use overview::Overview;
+pub use overview::ProblemSource;
 
 /// One replica, as this node knows it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,6 +36,8 @@ pub struct ShardStatus {
     pub agreed: Option<(u64, Option<StateHash>)>,
     /// Nodes whose replica was found to differ and does not take part until it begins anew.
     pub fenced: Vec<NodeId>,
+    /// Nodes whose replica is damaged, has stopped or is being rebuilt.
+    pub damaged: Vec<NodeId>,
     /// Messages and other commands that it took in a second, lately.
     pub load: u64,
     /// The move of it that is under way.
@@ -86,6 +90,8 @@ pub struct NodeStatus {
     pub replicas: u32,
     /// Messages and other commands that the shards took in a second that it leads.
     pub load: u64,
+    /// What is wrong on it, by its own report.
+    pub problems: Vec<Problem>,
 }
 
 /// One replica, as it was heard last.

@@ -2,7 +2,8 @@
 //! come before it; `Status`, placement and this node's own report after it. Guarantees: it asks nobody. Left to
 //! others: what follows from it.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use cluster::StateHash;
@@ -12,15 +13,19 @@ use transport::{BusState, ShardId};
 
 use super::{Behind, Moving, NodeStatus, ReplicaStatus, ShardStatus, Status};
 use crate::clock::NodeTime;
-use crate::heartbeat::agreed;
+use crate::heartbeat::{Health, agreed};
 use crate::log::Log;
 use crate::records::quarantine::Quarantine;
+use crate::replication::repairs::Repairs;
 use crate::routing::Router;
-use crate::types::NodeId;
+use crate::types::{NodeId, Problem, group_of};
 
 /// Units behind its leader from which on a replica is said to catch up: more than what reports of two nodes, half
 /// a second apart, differ by under load.
 const BEHIND_UNITS: u64 = 2_000;
+
+/// Lists the current problems of the parts of a node above this crate.
+pub type ProblemSource = Box<dyn Fn() -> Vec<Problem> + Send + Sync>;
 
 /// Where a node looks.
 pub(crate) struct Overview {
@@ -29,6 +34,8 @@ pub(crate) struct Overview {
     pub(crate) quarantine: Arc<Quarantine>,
     pub(crate) log: Log,
     pub(crate) time: Arc<NodeTime>,
+    pub(crate) repairs: Arc<Repairs>,
+    pub(crate) other_problems: OnceLock<ProblemSource>,
 }
 
 impl Overview {
@@ -36,11 +43,15 @@ impl Overview {
     pub(crate) async fn status(&self) -> Status {
         let state = Arc::clone(&self.router.states.borrow());
         let mut shards = Vec::with_capacity(state.shards.len());
+        let members = state.members.keys();
+        let health: BTreeMap<NodeId, Health> = members
+            .filter_map(|node| Some((node.0, self.health_of(node.0)?)))
+            .collect();
         for (shard, assignment) in &state.shards {
-            shards.push(self.shard_status(*shard, assignment).await);
+            shards.push(self.shard_status(*shard, assignment, &health).await);
         }
         let nodes = state.members.values();
-        let nodes = nodes.map(|member| self.node_status(member, &shards));
+        let nodes = nodes.map(|member| self.node_status(member, &shards, health.get(&member.id.0)));
         Status {
             local: self.router.endpoint.local,
             cluster: state.cluster,
@@ -51,7 +62,12 @@ impl Overview {
         }
     }
 
-    async fn shard_status(&self, shard: ShardId, assignment: &ShardAssignment) -> ShardStatus {
+    async fn shard_status(
+        &self,
+        shard: ShardId,
+        assignment: &ShardAssignment,
+        health: &BTreeMap<NodeId, Health>,
+    ) -> ShardStatus {
         let router = &self.router;
         let leader = router.leader_of(shard);
         let known = match router.local(shard) {
@@ -77,6 +93,11 @@ impl Overview {
             state_hash,
             agreed: self.agreed(shard),
             fenced: self.quarantined(shard),
+            damaged: health
+                .iter()
+                .filter(|(_, health)| health.is_damaged(group_of(shard)))
+                .map(|(node, _)| *node)
+                .collect(),
             load: router.load_of(shard),
             moving: assignment.step.map(|step| Moving {
                 step,
@@ -149,7 +170,12 @@ impl Overview {
         }
     }
 
-    fn node_status(&self, member: &Member, shards: &[ShardStatus]) -> NodeStatus {
+    fn node_status(
+        &self,
+        member: &Member,
+        shards: &[ShardStatus],
+        health: Option<&Health>,
+    ) -> NodeStatus {
         let node = member.id.0;
         let board = &self.router.board;
         let is_local = node == self.router.endpoint.local;
@@ -179,6 +205,17 @@ impl Overview {
             leads: led().count() as u32,
             replicas: replicas.count() as u32,
             load: led().map(|shard| shard.load).sum(),
+            problems: match health {
+                Some(health) => health.problems.clone(),
+                // An older release reports nothing but a full disk.
+                None if silence <= limit && !board.has_room(node) => {
+                    vec![Problem::error(
+                        "disk",
+                        "E-disk-full: its disk is full".to_owned(),
+                    )]
+                }
+                None => Vec::new(),
+            },
         }
     }
 

@@ -6,6 +6,7 @@
 mod divergence;
 mod hold;
 mod payload;
+mod problem;
 mod proposal;
 
 use std::cmp::Ordering;
@@ -23,6 +24,7 @@ use transport::ShardId;
 pub use divergence::{DIVERGED, Divergence};
 pub use hold::{HoldRequest, Step};
 pub use payload::Reference;
+pub use problem::Problem;
 pub use proposal::Proposal;
 
 /// The system group.

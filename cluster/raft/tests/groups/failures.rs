@@ -121,7 +121,7 @@ async fn a_node_whose_copy_began_while_it_was_cut_off_ends() {
     for number in 3..20 {
         write(&second, number as u32 % SHARDS, number).await;
     }
-    agree(&[&nodes[0], &nodes[2], &second]).await;
+    crate::common::agree_after_loss(&[&nodes[0], &nodes[2], &second]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

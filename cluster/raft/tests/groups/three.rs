@@ -233,6 +233,7 @@ async fn a_node_of_another_cluster_refuses() {
         .await
         .unwrap();
     assert!(node.wait_ready(PATIENCE).await);
+    crate::common::workers::install(&node).await;
     let mut stranger = Machine::new(&elsewhere, 2);
     let other = stranger.start(config(2, Discovery::Expect(3), 1));
     let third = Machine::new(&elsewhere, 3);

@@ -5,6 +5,8 @@
 //! stays a prefix of the units.
 
 use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 
@@ -12,6 +14,8 @@ use cluster::store::{GroupId, StoreError};
 use fjall::compaction::Leveled;
 use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode};
 
+use super::checksums::find_damage;
+use super::damage::{DamagedGroups, describe};
 use super::group::Group;
 use super::record::STARTED;
 use crate::limits::DiskSettings;
@@ -34,6 +38,9 @@ pub(super) struct Engine {
     pub(super) round_ended: Condvar,
     failure: OnceLock<Arc<str>>,
     pub(super) counters: Counters,
+    pub(super) damaged: DamagedGroups,
+    /// The file that tells the next start that a merge failed on a damaged table.
+    damage_marker: PathBuf,
 }
 
 /// What the writer is asked to do.
@@ -58,7 +65,12 @@ pub(super) struct Counters {
 }
 
 impl Engine {
-    pub(super) fn new(settings: DiskSettings, database: Database, records: Keyspace) -> Self {
+    pub(super) fn new(
+        settings: DiskSettings,
+        database: Database,
+        records: Keyspace,
+        damage_marker: PathBuf,
+    ) -> Self {
         Self {
             settings,
             database,
@@ -71,6 +83,8 @@ impl Engine {
             round_ended: Condvar::new(),
             failure: OnceLock::new(),
             counters: Counters::default(),
+            damaged: DamagedGroups::default(),
+            damage_marker,
         }
     }
 
@@ -151,7 +165,25 @@ impl Engine {
 
     /// Refuses all writes from now on; returns the error to pass on.
     pub(super) fn poison(&self, what: &str, error: &fjall::Error) -> StoreError {
-        self.fail(format!("could not {what}: {}", describe(error)))
+        let is_first = self.failure.get().is_none();
+        let damage = match error {
+            fjall::Error::Poisoned if is_first => self.mark_damage(),
+            _ => None,
+        };
+        let reason = damage.unwrap_or_else(|| describe(error));
+        self.fail(format!("could not {what}: {reason}"))
+    }
+
+    /// fjall does not say why its merging thread failed. If a damaged table is the cause, the merge would fail again
+    /// after every restart, so the next start has to know.
+    fn mark_damage(&self) -> Option<String> {
+        let names = self.database.list_keyspace_names();
+        let mut keyspaces = names.iter().filter_map(|name| self.keyspace(name).ok());
+        let reason = keyspaces.find_map(|one| find_damage(&one, || ControlFlow::Continue(())))?;
+        if let Err(error) = std::fs::write(&self.damage_marker, &reason) {
+            tracing::error!(%error, "the state folder was not marked as damaged");
+        }
+        Some(reason)
     }
 
     /// Refuses all writes from now on, for a reason of our own.
@@ -186,22 +218,4 @@ impl Counters {
 /// A lock whose data stays sound when its holder panics: every change under it is a few assignments.
 pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// An error of fjall that leaves the store usable.
-pub(super) fn io_error(what: &'static str, error: &fjall::Error) -> StoreError {
-    StoreError::Io {
-        what,
-        reason: describe(error).into(),
-    }
-}
-
-fn describe(error: &fjall::Error) -> String {
-    match error {
-        fjall::Error::Io(error) => error.to_string(),
-        fjall::Error::Storage(error) => error.to_string(),
-        fjall::Error::Locked => "another process has the folder open".to_owned(),
-        fjall::Error::Poisoned => "an earlier write of the engine failed".to_owned(),
-        other => format!("{other:?}"),
-    }
 }

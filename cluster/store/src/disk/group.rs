@@ -12,6 +12,8 @@ use bytes::Bytes;
 use cluster::store::{GroupId, Layer, StoreError};
 use fjall::Keyspace;
 
+use super::damage::DamagedGroups;
+
 /// What is shared of a group between its store, its readers and the writer.
 pub(super) struct Group {
     pub(super) id: GroupId,
@@ -25,6 +27,9 @@ pub(super) struct Group {
     next_generation: AtomicU64,
     /// Bytes of all groups of the node that are committed but not durable.
     total: Arc<AtomicU64>,
+    pub(super) damaged: DamagedGroups,
+    /// When its files were last verified.
+    pub(super) scrubbed: Mutex<Option<Instant>>,
 }
 
 /// Changes that are visible but not durable, and what they lie over.
@@ -78,6 +83,7 @@ impl Group {
         index: u64,
         generation_aside: u64,
         total: Arc<AtomicU64>,
+        damaged: DamagedGroups,
     ) -> Self {
         let generation = base.as_ref().map_or(0, |(_, generation)| *generation);
         Self {
@@ -99,6 +105,8 @@ impl Group {
             flushed: AtomicU64::new(index),
             next_generation: AtomicU64::new(generation.max(generation_aside) + 1),
             total,
+            damaged,
+            scrubbed: Mutex::default(),
         }
     }
 

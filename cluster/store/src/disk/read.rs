@@ -8,10 +8,11 @@ use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use cluster::store::merge::{Range, changes, over};
-use cluster::store::{Layer, Pair, StateRead, StateReader, StoreError, StoreView};
+use cluster::store::{GroupId, Layer, Pair, StateRead, StateReader, StoreError, StoreView};
 use fjall::{Guard, Keyspace, Readable, Snapshot};
 
-use super::engine::{Engine, io_error};
+use super::damage::DamagedGroups;
+use super::engine::Engine;
 use super::group::Group;
 use super::key;
 use super::view::DiskView;
@@ -29,7 +30,7 @@ pub(super) fn get(group: &Group, key: &[u8]) -> Result<Option<Bytes>, StoreError
     drop(overlay);
     let value = base
         .get(key::stored(key))
-        .map_err(|error| io_error("read a key", &error))?;
+        .map_err(|error| group.damaged.read_error(group.id, "read a key", &error))?;
     Ok(value.map(|value| Bytes::copy_from_slice(&value)))
 }
 
@@ -54,7 +55,8 @@ pub(super) fn scan(
         .clone()
         .map(|base| (base, engine.database.snapshot()));
     drop(overlay);
-    let pairs = base.map(|(base, snapshot)| pairs(&snapshot, &base, range));
+    let pairs =
+        base.map(|(base, snapshot)| pairs(&snapshot, &base, range, (group.id, &group.damaged)));
     over(changes, pairs.into_iter().flatten(), range)
 }
 
@@ -63,7 +65,11 @@ pub(super) fn pairs(
     snapshot: &Snapshot,
     base: &Keyspace,
     range: &Range<'_>,
+    (group, damaged): (GroupId, &DamagedGroups),
 ) -> Box<dyn Iterator<Item = Result<Pair, StoreError>>> {
+    let damaged = damaged.clone();
+    let pair =
+        move |entry| pair(entry).map_err(|error| damaged.read_error(group, "read a range", &error));
     let entries = snapshot.range(base, key::bounds(range));
     if range.back {
         Box::new(entries.rev().map(pair))
@@ -72,10 +78,8 @@ pub(super) fn pairs(
     }
 }
 
-fn pair(entry: Guard) -> Result<Pair, StoreError> {
-    let (key, value) = entry
-        .into_inner()
-        .map_err(|error| io_error("read a range", &error))?;
+fn pair(entry: Guard) -> fjall::Result<Pair> {
+    let (key, value) = entry.into_inner()?;
     // Copies: a slice of a block would keep the whole block in memory.
     let key = Bytes::copy_from_slice(key::given(&key));
     Ok((key, Bytes::copy_from_slice(&value)))

@@ -7,7 +7,7 @@
 use cluster::store::{GroupId, StoreError};
 use fjall::Keyspace;
 
-use super::engine::io_error;
+use super::damage::DamagedGroups;
 use super::key;
 
 /// The keyspace of the records. It is small and changes when a group comes, goes or is replaced, so
@@ -65,13 +65,19 @@ pub(super) fn decode_index(group: GroupId, bytes: &[u8]) -> Result<u64, StoreErr
 }
 
 /// The index of a keyspace that a record names.
-pub(super) fn index_of(group: GroupId, base: &Keyspace) -> Result<u64, StoreError> {
+pub(super) fn index_of(
+    group: GroupId,
+    base: &Keyspace,
+    damaged: &DamagedGroups,
+) -> Result<u64, StoreError> {
     let bytes = base
         .get(key::INDEX)
-        .map_err(|error| io_error("read a group's index", &error))?;
-    let bytes = bytes.ok_or_else(|| StoreError::Corrupt {
-        group,
-        reason: format!("its files {} have no index", &**base.name()).into(),
+        .map_err(|error| damaged.read_error(group, "read a group's index", &error))?;
+    let bytes = bytes.ok_or_else(|| {
+        damaged.record(
+            group,
+            format!("its files {} have no index", &**base.name()).into(),
+        )
     })?;
     decode_index(group, &bytes)
 }

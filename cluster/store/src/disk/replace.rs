@@ -8,7 +8,8 @@ use bytes::Bytes;
 use cluster::store::{Pair, StoreError, check_pair};
 use fjall::Keyspace;
 
-use super::engine::{Engine, io_error, lock};
+use super::damage::io_error;
+use super::engine::{Engine, lock};
 use super::group::Group;
 use super::key;
 use super::record::{Record, encode_index, keyspace_name};
@@ -36,6 +37,7 @@ pub(super) fn replace(
     put_record(engine, group, Record { generation })
         .map_err(|error| engine.poison("switch to a snapshot", &error))?;
     let old = group.switch(base, generation, index);
+    group.damaged.forget(group.id);
     drop(writing);
     if let Some(old) = old {
         discard(engine, old);

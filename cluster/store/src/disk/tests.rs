@@ -345,3 +345,82 @@ fn what_comes_and_goes_before_it_is_durable_is_never_written() {
     let store = stores.open(GROUP).unwrap();
     assert_eq!(store.scan(b"", None, 10).unwrap(), []);
 }
+
+/// A closed folder with one table, and that table's file.
+fn folder_with_a_table() -> (TempDir, std::path::PathBuf) {
+    let parent = TempDir::new().unwrap();
+    let stores = DiskStores::open(&parent.path().join("state"), DiskSettings::default()).unwrap();
+    let mut store = stores.open(GROUP).unwrap();
+    for number in 0..4_000_u64 {
+        let value = (0..16).flat_map(|part| {
+            (number * 16 + part)
+                .wrapping_mul(0x9e37_79b9_7f4a_7c15)
+                .to_be_bytes()
+        });
+        store.put(&number.to_be_bytes(), value.collect());
+    }
+    store.commit(1).unwrap();
+    store.flush().unwrap();
+    let base = group(&stores).read().unwrap().base.clone().unwrap();
+    let intact = checksums::find_damage(&base, || std::ops::ControlFlow::Continue(()));
+    assert_eq!(intact, None);
+    let mut files = std::fs::read_dir(base.path().join("tables")).unwrap();
+    let table = files.next().unwrap().unwrap().path();
+    (parent, table)
+}
+
+fn flip_bit(file: &Path, at: impl Fn(usize) -> usize) {
+    let mut bytes = std::fs::read(file).unwrap();
+    let at = at(bytes.len());
+    bytes[at] ^= 16;
+    std::fs::write(file, bytes).unwrap();
+}
+
+#[test]
+fn a_flipped_bit_is_found_by_a_read_and_by_the_scrubber() {
+    let (parent, table) = folder_with_a_table();
+    flip_bit(&table, |length| length / 2);
+    let folder = parent.path().join("state");
+    {
+        let stores = DiskStores::open(&folder, DiskSettings::default()).unwrap();
+        let read = stores.open(GROUP).unwrap().scan(b"", None, usize::MAX);
+        assert!(matches!(read, Err(StoreError::Corrupt { .. })));
+        assert!(stores.damage(GROUP).is_some());
+    }
+    let stores = DiskStores::open(&folder, DiskSettings::tiny()).unwrap();
+    let _unread = stores.open(GROUP).unwrap();
+    wait_until("the scrubber finds it", || stores.damage(GROUP).is_some());
+    assert!(stores.set_aside(GROUP).unwrap());
+    assert_eq!(stores.damage(GROUP), None);
+}
+
+#[test]
+fn a_folder_that_does_not_open_is_replaced_only_on_request() {
+    let (parent, table) = folder_with_a_table();
+    flip_bit(&table, |length| length - 50);
+    let folder = parent.path().join("state");
+    let refused = DiskStores::open(&folder, DiskSettings::default());
+    assert!(matches!(refused, Err(StoreError::Unreadable { .. })));
+    let stores = DiskStores::open_or_replace(&folder, DiskSettings::default()).unwrap();
+    assert_eq!(stores.groups().unwrap(), []);
+    assert!(parent.path().join("state.damaged").is_dir());
+}
+
+#[test]
+fn a_merge_that_fails_on_damage_has_the_next_start_replace_the_folder() {
+    let (parent, table) = folder_with_a_table();
+    flip_bit(&table, |length| length / 2);
+    let folder = parent.path().join("state");
+    {
+        let stores = DiskStores::open(&folder, DiskSettings::tiny()).unwrap();
+        let mut store = stores.open(GROUP).unwrap();
+        let mut index = 1_u64;
+        wait_until("a merge stops the store", || {
+            index += 1;
+            store.put(&(index % 4_000).to_be_bytes(), Bytes::from_static(b"new"));
+            store.commit(index).and_then(|()| store.flush()).is_err()
+        });
+    }
+    let stores = DiskStores::open_or_replace(&folder, DiskSettings::default()).unwrap();
+    assert_eq!(stores.groups().unwrap(), []);
+}

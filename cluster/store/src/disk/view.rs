@@ -5,10 +5,11 @@
 
 use bytes::Bytes;
 use cluster::store::merge::Range;
-use cluster::store::{Pair, StateRead, StoreError, StoreView, successor};
+use cluster::store::{GroupId, Pair, StateRead, StoreError, StoreView, successor};
 use fjall::{Keyspace, Readable, Snapshot};
 
-use super::engine::{Engine, io_error, lock};
+use super::damage::DamagedGroups;
+use super::engine::{Engine, lock};
 use super::group::Group;
 use super::key;
 use super::read::pairs;
@@ -16,6 +17,8 @@ use super::record::decode_index;
 
 /// A snapshot of fjall with the keyspace of one group; no content before the first table.
 pub(super) struct DiskView {
+    group: GroupId,
+    damaged: DamagedGroups,
     index: u64,
     content: Option<(Snapshot, Keyspace)>,
 }
@@ -29,28 +32,33 @@ impl DiskView {
         let base = group.read()?.base.clone();
         let snapshot = engine.database.snapshot();
         let nothing = Self {
+            group: group.id,
+            damaged: group.damaged.clone(),
             index: 0,
             content: None,
         };
         let Some(base) = base else {
             return Ok(nothing);
         };
-        let index = snapshot
-            .get(&base, key::INDEX)
-            .map_err(|error| io_error("read a group's index", &error))?;
+        let index = snapshot.get(&base, key::INDEX).map_err(|error| {
+            group
+                .damaged
+                .read_error(group.id, "read a group's index", &error)
+        })?;
         let Some(index) = index else {
             return Ok(nothing);
         };
         Ok(Self {
             index: decode_index(group.id, &index)?,
             content: Some((snapshot, base)),
+            ..nothing
         })
     }
 
     fn pairs(&self, range: &Range<'_>) -> impl Iterator<Item = Result<Pair, StoreError>> {
         let content = self.content.as_ref().filter(|_| !range.is_empty());
         content
-            .map(|(snapshot, base)| pairs(snapshot, base, range))
+            .map(|(snapshot, base)| pairs(snapshot, base, range, (self.group, &self.damaged)))
             .into_iter()
             .flatten()
     }
@@ -61,9 +69,10 @@ impl StateRead for DiskView {
         let Some((snapshot, base)) = &self.content else {
             return Ok(None);
         };
-        let value = snapshot
-            .get(base, key::stored(key))
-            .map_err(|error| io_error("read a key of a view", &error))?;
+        let value = snapshot.get(base, key::stored(key)).map_err(|error| {
+            self.damaged
+                .read_error(self.group, "read a key of a view", &error)
+        })?;
         Ok(value.map(|value| Bytes::copy_from_slice(&value)))
     }
 

@@ -54,16 +54,13 @@ impl Door {
                     limit: PAGE,
                 };
                 let page = self.ask(shard, asked, Consistency::Linearisable).await?;
+                // A page also ends at a size limit, so only an empty page proves that nothing follows.
                 let Some((last, _)) = page.last() else { break };
                 next = last + 1;
-                let is_last = page.len() < PAGE;
                 let meant = page
                     .into_iter()
                     .filter(|(_, letter)| is_meant(letter, namespace, filter));
                 found.extend(meant.map(|(number, letter)| ((shard, number), letter)));
-                if is_last {
-                    break;
-                }
             }
         }
         found.truncate(limit);

@@ -46,6 +46,8 @@ pub struct Story {
     pub trace: Option<TraceContext>,
     /// Its messages, in the order of time.
     pub messages: Vec<Known>,
+    /// Whether the story reaches the limit of messages, so that messages may be missing.
+    pub is_truncated: bool,
 }
 
 impl Door {
@@ -83,6 +85,7 @@ impl Door {
         };
         let stamp = first.record.stamp.clone();
         let mut messages = self.messages_after(&stamp, None).await?;
+        let is_truncated = messages.len() >= STORY_MESSAGES_MAX;
         messages.truncate(STORY_MESSAGES_MAX);
         if !messages.iter().any(|known| known.record.stamp.id == id) {
             let mut later = self.messages_after(&stamp, Some(id)).await?;
@@ -95,6 +98,7 @@ impl Door {
             root: stamp.root,
             trace: Some(stamp.trace),
             messages,
+            is_truncated,
         }))
     }
 

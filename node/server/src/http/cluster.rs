@@ -2,7 +2,7 @@
 //! are forgotten; shards that are asked to be elsewhere.
 
 use api::{
-    BehindView, ClusterView, NodeView, PlaceView, RebalanceRequest, RebalanceView,
+    BehindView, ClusterView, NodeProblem, NodeView, PlaceView, RebalanceRequest, RebalanceView,
     SemanticsRequest, ShardView, TransferRequest,
 };
 use axum::Json;
@@ -13,6 +13,7 @@ use cluster::system::MemberState;
 use cluster_raft::Status;
 use cluster_raft::routing::REMOVED;
 use cluster_raft::status::{Behind, NodeStatus, ShardStatus};
+use cluster_raft::types::Problem;
 use transport::{NodeId, ShardId};
 
 use super::Context;
@@ -150,6 +151,7 @@ fn view_of(system: &SystemState, status: &Status) -> ClusterView {
         leads: node.leads,
         replicas: node.replicas,
         load: node.load,
+        problems: node.problems.iter().map(problem).collect(),
     });
     ClusterView {
         name: system.name.clone(),
@@ -206,12 +208,21 @@ fn shard_view(shard: &ShardStatus, system: &SystemState) -> ShardView {
         agreed: shard.agreed.map(|(unit, _)| unit.saturating_sub(1)),
         agreed_hash: hash(shard.agreed.and_then(|(_, hash)| hash)).unwrap_or_default(),
         fenced: shard.fenced.clone(),
+        damaged: shard.damaged.clone(),
         moving: moving.map(|moving| said(moving.step, system)),
         reason: moving.and_then(|moving| Some(moving.reason?.to_string())),
         caught_up_percent: moving.and_then(|moving| moving.percent),
         load: shard.load,
         behind: shard.behind.iter().map(behind).collect(),
         asked: shard.place.as_ref().map(|one| place(shard.shard, one)),
+    }
+}
+
+fn problem(problem: &Problem) -> NodeProblem {
+    NodeProblem {
+        kind: problem.kind.clone(),
+        message: problem.message.clone(),
+        warning: problem.is_warning,
     }
 }
 

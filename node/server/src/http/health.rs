@@ -2,6 +2,8 @@
 //! leaders with a quorum, it reaches more than half of the nodes, its disk has room, and it neither is about to leave
 //! nor was removed. Subscriptions that hear nothing are listed there too; they keep nobody from being served.
 
+mod problems;
+
 use std::collections::BTreeSet;
 
 use axum::Json;
@@ -21,6 +23,16 @@ pub(super) async fn live() -> &'static str {
 
 /// `GET /readyz`
 pub(super) async fn ready(State(context): State<Context>) -> (StatusCode, Json<Value>) {
+    let (ready, body) = readiness(&context);
+    let status = match ready {
+        true => StatusCode::OK,
+        false => StatusCode::SERVICE_UNAVAILABLE,
+    };
+    (status, Json(body))
+}
+
+/// Whether the node is ready, and the body of `/readyz`.
+pub(super) fn readiness(context: &Context) -> (bool, Value) {
     let leaving = *context.leaving.borrow();
     let (mut shards, mut led, mut serves, mut obstacle) = (0, 0, false, None);
     let mut unheard = Vec::new();
@@ -45,11 +57,6 @@ pub(super) async fn ready(State(context): State<Context>) -> (StatusCode, Json<V
         _ => None,
     };
     let ready = reason.is_none();
-    let status = if ready {
-        StatusCode::OK
-    } else {
-        StatusCode::SERVICE_UNAVAILABLE
-    };
     let mut body = json!({ "ready": ready, "leaving": leaving, "shards": shards, "led": led });
     if let Some(reason) = reason {
         body["reason"] = Value::from(reason);
@@ -57,7 +64,7 @@ pub(super) async fn ready(State(context): State<Context>) -> (StatusCode, Json<V
     if !unheard.is_empty() {
         body["unheard"] = Value::from(unheard);
     }
-    (status, Json(body))
+    (ready, body)
 }
 
 /// Why nothing can be committed from here, where this node does not reach enough others for that.

@@ -10,6 +10,7 @@ use cluster_raft::log::LogStatistics;
 use cluster_raft::memory::MemoryStatistics;
 
 use super::Context;
+use super::health::readiness;
 use crate::door::Door;
 
 /// Name, type, help and value.
@@ -18,18 +19,14 @@ type Row = (&'static str, &'static str, &'static str, u64);
 /// `GET /metrics`
 pub(super) async fn show(State(context): State<Context>) -> impl IntoResponse {
     let door = context.door();
-    let mut rows = vec![(
-        "troupe_serving",
-        "gauge",
-        "1 where the node serves, 0 while it starts",
-        u64::from(door.is_ok()),
-    )];
+    let mut rows = Vec::from(of_node(&context));
     match &door {
         Ok(door) => {
             let groups = door.groups();
             let is_full = groups.shortage().is_some();
             rows.extend(of_log(groups.log_statistics(), is_full));
             rows.extend(of_shards(door));
+            rows.extend(of_repairs(groups));
             rows.extend(of_memory(groups.memory_statistics()));
             rows.extend(of_history(groups));
             rows.extend(of_payloads(groups));
@@ -286,10 +283,33 @@ fn of_payloads(groups: &Groups) -> [Row; 4] {
     ]
 }
 
-fn of_shards(door: &Door) -> [Row; 2] {
-    let shards = door.shards();
-    let led = shards.iter().filter(|shard| door.groups().leads(**shard));
-    let led = led.count() as u64;
+fn of_node(context: &Context) -> [Row; 2] {
+    let serves = context.door().is_ok_and(|door| !door.groups().is_removed());
+    [
+        (
+            "troupe_serving",
+            "gauge",
+            "1 if the node serves, 0 while it starts or after it was removed",
+            u64::from(serves),
+        ),
+        (
+            "troupe_ready",
+            "gauge",
+            "1 if /readyz answers 200",
+            u64::from(readiness(context).0),
+        ),
+    ]
+}
+
+fn of_shards(door: &Door) -> [Row; 3] {
+    let (groups, shards) = (door.groups(), door.shards());
+    // Only a leader with a quorum counts, as in /readyz.
+    let led_by = |node| {
+        let led = shards
+            .iter()
+            .filter(|shard| groups.leader_of(**shard) == node);
+        led.count() as u64
+    };
     [
         (
             "troupe_shards",
@@ -300,8 +320,45 @@ fn of_shards(door: &Door) -> [Row; 2] {
         (
             "troupe_shards_led",
             "gauge",
-            "Shards that this node leads",
-            led,
+            "Shards that this node leads with a quorum",
+            led_by(Some(groups.local())),
+        ),
+        (
+            "troupe_shards_leaderless",
+            "gauge",
+            "Shards for which this node knows no leader with a quorum",
+            led_by(None),
+        ),
+    ]
+}
+
+fn of_repairs(groups: &Groups) -> [Row; 4] {
+    let (repairs, problems) = (groups.repairs(), groups.problems());
+    let errors = problems.iter().filter(|problem| !problem.is_warning);
+    [
+        (
+            "troupe_problems",
+            "gauge",
+            "Unresolved problems of this node; `troupe doctor` lists them",
+            errors.count() as u64,
+        ),
+        (
+            "troupe_replicas_damaged",
+            "gauge",
+            "Replicas of this node that are damaged or being rebuilt",
+            repairs.damaged,
+        ),
+        (
+            "troupe_replicas_rebuilt_total",
+            "counter",
+            "Replicas whose damaged state was discarded",
+            repairs.rebuilds,
+        ),
+        (
+            "troupe_log_reversions_total",
+            "counter",
+            "Replicas that had lost acknowledged log entries",
+            repairs.reversions,
         ),
     ]
 }

@@ -36,6 +36,7 @@ pub fn serve_subscriptions(door: &Arc<Door>, outside: &Arc<Outside>) -> JoinHand
         loop {
             let state = Arc::clone(&system.borrow_and_update());
             adjust(&door, &outside, &state, &mut running);
+            note_refusals(&door, &running);
             // A change of the names at once, one of the leads soon.
             let _ = tokio::time::timeout(LOOK, system.changed()).await;
         }
@@ -129,6 +130,17 @@ fn adjust(
             let started = Running::start(door, name.clone(), subscription, allowed);
             running.insert(name, started);
         }
+    }
+}
+
+fn note_refusals(door: &Door, running: &BTreeMap<Address, Running>) {
+    let refused = door.bus().refused_patterns();
+    for (name, served) in running {
+        let is_refused = refused.iter().any(|pattern| match &served.subscription {
+            Subscription::Subject(subject) => pattern == subject,
+            Subscription::Stream(_) => pattern == door.groups().subjects().stream(name).as_str(),
+        });
+        door.subscriptions().set_refused(name, is_refused);
     }
 }
 

@@ -3,11 +3,13 @@
 //! however often something is tried. Leaves to others: trying again.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use transport::Address;
 use vm::options::Subscription;
+
+const REFUSED: &str = "the NATS server refuses the subscription; it is retried until the permissions of this node's user allow it";
 
 /// The subscriptions that a node serves.
 #[derive(Default)]
@@ -22,6 +24,8 @@ pub(super) struct Standing {
     source: String,
     /// Why nothing is heard, where nothing is.
     silence: Mutex<Option<String>>,
+    /// Whether the NATS server refuses the subscription. The listener itself cannot tell.
+    is_refused: AtomicBool,
 }
 
 /// A subscription that hears nothing.
@@ -46,6 +50,7 @@ impl Subscriptions {
             worker: worker.clone(),
             source,
             silence: Mutex::default(),
+            is_refused: AtomicBool::new(false),
         });
         lock(&self.served).insert(worker.clone(), Arc::clone(&standing));
         standing
@@ -54,6 +59,13 @@ impl Subscriptions {
     /// Serves it no more.
     pub(super) fn end(&self, worker: &Address) {
         lock(&self.served).remove(worker);
+    }
+
+    /// Records whether the NATS server refuses a worker's subscription.
+    pub(super) fn set_refused(&self, worker: &Address, is_refused: bool) {
+        if let Some(standing) = lock(&self.served).get(worker) {
+            standing.is_refused.store(is_refused, Ordering::Relaxed);
+        }
     }
 
     /// A consumer that was heard before is made again.
@@ -69,7 +81,10 @@ impl Subscriptions {
             Some(Unheard {
                 worker: one.worker.clone(),
                 source: one.source.clone(),
-                reason: lock(&one.silence).clone()?,
+                reason: match one.is_refused.load(Ordering::Relaxed) {
+                    true => REFUSED.to_owned(),
+                    false => lock(&one.silence).clone()?,
+                },
             })
         });
         unheard.collect()
@@ -132,6 +147,9 @@ mod tests {
         assert_eq!(unheard[0].reason, "no stream");
         subject.hears();
         assert_eq!(all.unheard(), unheard[..1]);
+        all.set_refused(&prices, true);
+        assert_eq!(all.unheard()[1].reason, REFUSED);
+        all.set_refused(&prices, false);
         all.end(&orders);
         assert!(all.unheard().is_empty());
         assert_eq!(all.served(), 1);

@@ -70,7 +70,26 @@ pub(super) fn run(client: &ClientArguments) -> anyhow::Result<()> {
         "shard", "leader", "replicas", "load", "applied", "state", "agreed", "moves",
     ];
     output::table(&titles, shards);
+    problems(&view);
     Ok(())
+}
+
+/// Prints the problems that the nodes report, if there are any.
+fn problems(view: &ClusterView) {
+    if view.nodes.iter().any(|node| !node.problems.is_empty()) {
+        output::line("");
+    }
+    for node in &view.nodes {
+        let name = names::of(view, node.id);
+        for problem in &node.problems {
+            let level = if problem.warning {
+                "warning"
+            } else {
+                "PROBLEM"
+            };
+            output::line(&format!("{level} on {name}: {}", problem.message));
+        }
+    }
 }
 
 /// What moves, how far it is and why; else where the shard was asked to be.
@@ -121,10 +140,11 @@ fn clock(node: &NodeView) -> String {
     }
 }
 
-/// The nodes that hold a shard, with those that differ.
+/// The nodes that hold a shard, with those whose replica differs or is damaged.
 fn replicas(shard: &ShardView, name: impl Fn(u64) -> String) -> String {
     let said = |id: &u64| match shard.fenced.contains(id) {
         true => format!("{} (differs)", name(*id)),
+        false if shard.damaged.contains(id) => format!("{} (damaged)", name(*id)),
         false => name(*id),
     };
     let left = shard

@@ -2,7 +2,7 @@
 
 use std::net::TcpStream;
 
-use api::ClusterView;
+use api::{ClusterView, NodeProblem, NodeView, ShardView};
 use server::config::Config;
 use server::secrets::{CERTIFICATE, find};
 
@@ -45,7 +45,11 @@ pub(super) fn at(url: &str) -> Vec<Check> {
         Ok(view) => {
             let serves = obstacle(&view)
                 .unwrap_or_else(|| Check::good(WHAT, format!("serves the cluster {}", view.name)));
-            let secrets = secrets(url);
+            let mut secrets = secrets(url);
+            // The node's own report has covered these.
+            let own = view.nodes.iter().filter(|node| node.id == view.answered_by);
+            let reported: Vec<_> = own.flat_map(|node| &node.problems).collect();
+            secrets.retain(|check| reported.iter().all(|problem| problem.kind != check.what));
             let checks = std::iter::once(serves).chain(of(&view));
             checks.chain(secrets).collect()
         }
@@ -104,8 +108,83 @@ fn of(view: &ClusterView) -> Vec<Check> {
     match view.removed {
         // What such a node knows of the others is old.
         true => Vec::new(),
-        false => vec![nodes(view), clocks(view), shards(view)],
+        false => {
+            let reported = view
+                .nodes
+                .iter()
+                .flat_map(|node| node.problems.iter().map(move |one| problem(node, one)));
+            let checks = [nodes(view), clocks(view), shards(view)];
+            checks
+                .into_iter()
+                .chain(lagging(view))
+                .chain(reported)
+                .collect()
+        }
     }
+}
+
+/// A problem that a node reports of itself.
+fn problem(node: &NodeView, problem: &NodeProblem) -> Check {
+    let (what, hint) = match problem.kind.as_str() {
+        "disk" => (
+            "disk",
+            "free space on that node; until then it accepts no new work",
+        ),
+        "replica" if problem.warning => (
+            "replica",
+            "unless you restored that node's disk, check the disk",
+        ),
+        "replica" => (
+            "replica",
+            "a damaged replica is rebuilt while another node leads with an intact one; if this persists, see the node's log and the page of the error code",
+        ),
+        "subscription" => (
+            "subscription",
+            "remove the cause; the node retries by itself",
+        ),
+        "secrets" => ("secrets", "correct the file on that node"),
+        "certificate" => (
+            "certificate",
+            "put a new one into that node's folder of secrets",
+        ),
+        _ => ("node", "see that node's log"),
+    };
+    let found = format!("{}: {}", node.name, problem.message);
+    match problem.warning {
+        true => Check::doubtful(what, found, hint),
+        false => Check::bad(what, found, hint),
+    }
+}
+
+/// Replicas that are far behind their leaders.
+fn lagging(view: &ClusterView) -> Option<Check> {
+    let is_behind = |node: &&NodeView| {
+        let mut behind = view.shards.iter().flat_map(|shard| &shard.behind);
+        behind.any(|one| one.node == node.id)
+    };
+    let nodes = view.nodes.iter().filter(is_behind);
+    let names: Vec<&str> = nodes.map(|node| node.name.as_str()).collect();
+    (!names.is_empty()).then(|| {
+        Check::doubtful(
+            "replica",
+            format!(
+                "replicas on {} are far behind their leaders",
+                names.join(", ")
+            ),
+            "`troupe cluster status` shows whether they catch up",
+        )
+    })
+}
+
+/// The replicas of a shard that take part in it.
+fn working_replicas(view: &ClusterView, shard: &ShardView) -> usize {
+    let works = |id: &&u64| {
+        let mut nodes = view.nodes.iter();
+        nodes.any(|node| node.id == **id && node.state != "silent")
+            && !shard.fenced.contains(id)
+            && !shard.damaged.contains(id)
+    };
+    shard.replicas.iter().filter(works).count()
 }
 
 /// What keeps the node that answers from its work, by which everything else is to be judged.
@@ -221,7 +300,7 @@ fn shards(view: &ClusterView) -> Check {
     let thin = view
         .shards
         .iter()
-        .filter(|shard| shard.replicas.len() < wanted);
+        .filter(|shard| working_replicas(view, shard) < wanted);
     let thin = thin.count();
     if leaderless + stopped > 0 {
         return Check::bad(
@@ -240,7 +319,7 @@ fn shards(view: &ClusterView) -> Check {
         ),
         _ => Check::doubtful(
             WHAT,
-            format!("{thin} of {all} have fewer than {wanted} replicas"),
+            format!("{thin} of {all} have fewer than {wanted} working replicas"),
             "the cluster makes new ones where there is room; `troupe cluster status` shows how far it is",
         ),
     }
@@ -280,6 +359,34 @@ mod tests {
             hints.contains("--data") && !hints.contains("recover"),
             "{hints}"
         );
+    }
+
+    #[test]
+    fn problems_of_other_nodes_and_damaged_replicas_are_not_good() {
+        let mut view = seen(&json!({ "replicas": 2, "shards": [
+            { "id": 0, "leader": 1, "replicas": [1, 2], "applied": 9, "state_hash": "" },
+        ] }));
+        view.nodes[1].state = "live".to_owned();
+        let faults = |view: &ClusterView| {
+            let mut checks = of(view);
+            checks.retain(|check| check.hint.is_some());
+            checks
+                .into_iter()
+                .map(|check| check.found)
+                .collect::<Vec<_>>()
+        };
+        assert!(faults(&view).is_empty());
+        view.shards[0].damaged.push(2);
+        view.nodes[1].problems.push(NodeProblem {
+            kind: "disk".to_owned(),
+            message: "the disk is full".to_owned(),
+            warning: false,
+        });
+        let expected = [
+            "1 of 1 have fewer than 2 working replicas",
+            "node-2: the disk is full",
+        ];
+        assert_eq!(faults(&view), expected);
     }
 
     #[test]

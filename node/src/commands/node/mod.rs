@@ -4,6 +4,7 @@
 pub(super) mod buses;
 
 use anyhow::bail;
+use cluster_raft::membership::rivals::DISSOLVED;
 use server::composition::Node;
 use server::config::Config;
 use server::telemetry;
@@ -35,6 +36,9 @@ pub(super) fn run(arguments: &NodeArguments) -> anyhow::Result<()> {
             signal = super::signal() => signal?,
             reason = node.failed() => {
                 node.crash().await;
+                if reason.starts_with(DISSOLVED) {
+                    restart()?;
+                }
                 bail!(reason);
             }
         }
@@ -43,6 +47,20 @@ pub(super) fn run(arguments: &NodeArguments) -> anyhow::Result<()> {
         tracing::info!("left");
         Ok(())
     })
+}
+
+/// Replaces this process with a new run of the same command, so that no supervisor is needed.
+#[cfg(unix)]
+fn restart() -> std::io::Result<()> {
+    use std::os::unix::process::CommandExt;
+    let mut command = std::process::Command::new(std::env::current_exe()?);
+    Err(command.args(std::env::args_os().skip(1)).exec())
+}
+
+/// On other systems the node exits, and its supervisor starts it again.
+#[cfg(not(unix))]
+fn restart() -> std::io::Result<()> {
+    Ok(())
 }
 
 /// The settings of `troupe node`.

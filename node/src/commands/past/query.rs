@@ -51,10 +51,12 @@ pub(in crate::commands) fn run(arguments: &QueryArguments) -> anyhow::Result<()>
             let room = arguments.limit - found.rows.len();
             bar.suspend(|| page.rows.iter().take(room).for_each(print));
         }
+        let is_cut =
+            arguments.top.is_empty() && found.rows.len() + page.rows.len() > arguments.limit;
         found.add(page, arguments);
         bar.set_message(format!("{} instances", found.looked_at));
         bar.tick();
-        found.is_whole = request.cursor.is_none();
+        found.is_whole = request.cursor.is_none() && !is_cut;
         let is_full = found.rows.len() >= arguments.limit && arguments.top.is_empty();
         if found.is_whole || is_full {
             break;
@@ -124,6 +126,10 @@ impl Found {
             let rows = groups.into_iter().take(arguments.limit);
             let rows = rows.map(|(group, count)| vec![count.to_string(), group.clone()]);
             output::table(&["instances", "value"], rows);
+            if self.groups.len() > arguments.limit {
+                let (shown, all) = (arguments.limit, self.groups.len());
+                eprintln!("{shown} of {all} values are shown, and there are more: --limit");
+            }
         } else if !arguments.top.is_empty() {
             self.rows.iter().for_each(print);
         }

@@ -23,6 +23,8 @@ struct Sum {
     begin_later: u64,
     not_kept: u64,
     wrong: Vec<String>,
+    /// Whether `--sample` left instances out.
+    sampled: bool,
 }
 
 /// Verifies instances: 0 where all is as recorded, 1 where something differs or nothing could be run.
@@ -33,7 +35,7 @@ pub(in crate::commands) fn run(arguments: &VerifyArguments) -> anyhow::Result<Ex
     let client = Client::new(&arguments.client);
     let mut sum = Sum::default();
     let bar = ProgressBar::new_spinner();
-    for address in addresses(&client, arguments)? {
+    for address in addresses(&client, arguments, &mut sum.sampled)? {
         verify(&client, &address, &mut sum)?;
         bar.set_message(format!("{} instances, {} turns", sum.instances, sum.turns));
         bar.tick();
@@ -48,7 +50,7 @@ pub(in crate::commands) fn run(arguments: &VerifyArguments) -> anyhow::Result<Ex
     }
     let is_right = sum.wrong.is_empty()
         && sum.turns > 0
-        && !(arguments.complete && sum.begin_later + sum.not_kept > 0);
+        && !(arguments.complete && (sum.sampled || sum.begin_later + sum.not_kept > 0));
     Ok(if is_right {
         ExitCode::SUCCESS
     } else {
@@ -57,27 +59,31 @@ pub(in crate::commands) fn run(arguments: &VerifyArguments) -> anyhow::Result<Ex
 }
 
 /// The instances that are meant: those that are named, and all of names without a key.
-fn addresses(client: &Client, arguments: &VerifyArguments) -> anyhow::Result<Vec<String>> {
+fn addresses(
+    client: &Client,
+    arguments: &VerifyArguments,
+    sampled: &mut bool,
+) -> anyhow::Result<Vec<String>> {
+    let most = arguments.sample.unwrap_or(usize::MAX);
     let mut all = Vec::new();
     let names = arguments.names.iter().map(|name| instance(name));
     for (name, key) in names.clone() {
         match key {
             Some(key) => all.push(format!("{name}/{key}")),
-            None => list(
-                client,
-                &format!("/workers/{}/instances", segment(name)),
-                arguments.sample,
-                &mut all,
-            )?,
+            None => {
+                let path = format!("/workers/{}/instances", segment(name));
+                *sampled |= list(client, &path, most, &mut all)?;
+            }
         }
     }
     if arguments.names.is_empty() {
-        list(client, "/instances", arguments.sample, &mut all)?;
+        *sampled |= list(client, "/instances", most, &mut all)?;
     }
     Ok(all)
 }
 
-fn list(client: &Client, path: &str, most: usize, all: &mut Vec<String>) -> anyhow::Result<()> {
+/// Appends up to `most` instances. Returns whether there are more.
+fn list(client: &Client, path: &str, most: usize, all: &mut Vec<String>) -> anyhow::Result<bool> {
     let before = all.len();
     let mut cursor = String::new();
     loop {
@@ -88,9 +94,11 @@ fn list(client: &Client, path: &str, most: usize, all: &mut Vec<String>) -> anyh
                 .iter()
                 .map(|one| format!("{}/{}", one.name, one.key)),
         );
-        match page.next.filter(|_| all.len() - before < most) {
-            Some(next) => cursor = format!("&cursor={}", segment(&next)),
-            None => return Ok(()),
+        match page.next {
+            Some(next) if all.len() - before < most => {
+                cursor = format!("&cursor={}", segment(&next))
+            }
+            next => return Ok(next.is_some()),
         }
     }
 }
@@ -129,6 +137,9 @@ fn say(sum: &Sum) {
         counted(sum.turns, "turn"),
         counted(sum.states_equal, "state")
     ));
+    if sum.sampled {
+        output::line("this is a sample: there are more instances, which were not verified");
+    }
     if sum.begin_later > 0 {
         output::line(&format!(
             "{}: the beginning is no longer kept, and not proved",

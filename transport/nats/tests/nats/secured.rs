@@ -3,11 +3,11 @@
 
 use std::path::PathBuf;
 
-use crate::support::{ask, refusal};
+use crate::support::{ask, refusal, subject};
 use tempfile::TempDir;
 use tests::services::NatsServer;
 use tests::wait::PATIENCE;
-use transport::BusError;
+use transport::{Bus, BusError, Headers, Pattern, SubscribeOptions};
 use transport_nats::{NatsAuth, NatsBus, NatsOptions};
 
 /// A server with a configuration of its own, and the folder that holds its files.
@@ -96,4 +96,35 @@ async fn a_client_certificate_is_shown_where_the_server_asks() {
     refusal(&options).await;
     options.tls_client_files = Some((client_file, client_key));
     connects(&options).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_refused_subscription_is_reported_and_works_once_it_is_allowed() {
+    let config = |denied: &str| {
+        format!(
+            "authorization {{ users: [ {{ user: a, password: b, permissions: {{ subscribe: {{ deny: [{denied:?}] }} }} }} ] }}"
+        )
+    };
+    let folder = tempfile::tempdir().unwrap();
+    let Some(mut server) = server(&folder, &config("orders.>")) else {
+        return;
+    };
+    let url = server.url().replace("://", "://a:b@");
+    let bus = NatsBus::connect(&NatsOptions::new(url)).await.unwrap();
+    let pattern = Pattern::new("orders.new").unwrap();
+    let options = SubscribeOptions::default().queue_group("workers");
+    let mut orders = bus.subscribe(pattern, options).await.unwrap();
+    let poll = std::time::Duration::from_millis(20);
+    let scenario = async {
+        while bus.refused_patterns() != ["orders.new"] {
+            tokio::time::sleep(poll).await;
+        }
+        std::fs::write(folder.path().join("server.conf"), config("other")).unwrap();
+        server.reload();
+        while tokio::time::timeout(poll, orders.receive()).await.is_err() {
+            let published = bus.publish(subject("orders.new"), Headers::new(), "1".into());
+            published.await.unwrap();
+        }
+    };
+    tokio::time::timeout(PATIENCE, scenario).await.unwrap();
 }

@@ -121,7 +121,7 @@ async fn what_foreign_clients_send_is_bounded_and_harmless() {
         .unwrap();
     let mut foreign = Foreign::connect(&nats.server);
     // A subject outside ASCII, headers twice and too long, an answer to a request nobody made.
-    foreign.write("PUB foreign.größe 1\r\nx\r\n");
+    foreign.write("PUB foreign.größe _INBOX.größe 1\r\nx\r\nPUB foreign.a*b 1\r\nx\r\n");
     let long = "v".repeat(5_000);
     let head = format!("NATS/1.0\r\nA: 1\r\nA: 2\r\nLong: {long}\r\nTroupe-Message-Id: zz\r\n\r\n");
     foreign.write(&format!(
@@ -130,10 +130,15 @@ async fn what_foreign_clients_send_is_bounded_and_harmless() {
         head.len() + 1
     ));
     foreign.sync();
-    let message = tokio::time::timeout(PATIENCE, messages.receive())
-        .await
-        .unwrap()
-        .unwrap();
+    let mut next = async || {
+        let next = tokio::time::timeout(PATIENCE, messages.receive());
+        next.await.unwrap().unwrap()
+    };
+    let message = next().await;
+    assert_eq!(message.subject, subject("foreign.größe"));
+    assert_eq!(message.reply, Some(subject("_INBOX.größe")));
+    assert_eq!(next().await.subject.as_str(), "foreign.a*b");
+    let message = next().await;
     assert_eq!(message.subject, subject("foreign.odd"));
     assert_eq!(&message.payload[..], b"y");
     assert_eq!(
@@ -141,11 +146,7 @@ async fn what_foreign_clients_send_is_bounded_and_harmless() {
         (Some("1"), None)
     );
     assert!(message.headers.stamp().is_err());
-    assert_eq!(
-        messages.dropped(),
-        1,
-        "a subject that is none of ours is counted"
-    );
+    assert_eq!(messages.dropped(), 0);
 }
 
 async fn connects(url: &str) {

@@ -18,7 +18,7 @@ use crate::state_machine::system::SystemMachine;
 fn host(store: Box<dyn StateStore>) -> Arc<Host> {
     let (states, _kept) = watch::channel(Arc::new(SystemState::default()));
     let node = NodeTime::new(Arc::new(SystemClock), 1, Duration::from_secs(1));
-    let machine = SystemMachine::open(store, states, ShardTime::new(node)).unwrap();
+    let machine = SystemMachine::open(store, states, 0, ShardTime::new(node)).unwrap();
     let lane = Lane::new(ThreadPool::start(1).unwrap(), 0);
     Host::new(Box::new(machine), lane, None).unwrap()
 }

@@ -2,6 +2,7 @@
 //! a node, and waiting by polling.
 #![allow(dead_code, unreachable_pub)]
 
+pub mod damage;
 pub mod faults;
 pub mod links;
 pub mod work;
@@ -13,6 +14,7 @@ use std::time::{Duration, Instant};
 
 use cluster::engine::Engine;
 use cluster::engine::model::ModelEngine;
+use cluster::store::GroupId;
 use cluster::store::memory::{FlushMode, MemoryStores};
 use cluster::{Command, StateHash};
 use cluster_raft::apply::ThreadPool;
@@ -25,6 +27,7 @@ use cluster_raft::ports::{Clock, SystemClock, SystemEntropy};
 use cluster_raft::reach::Everything;
 use cluster_raft::types::NodeInfo;
 use cluster_raft::{Config, Groups, Ports, StartError};
+use damage::{DamageableStores, Damaged};
 use links::{Rule, RuledBus};
 use tracing::level_filters::LevelFilter;
 use transport::span::{NoSpans, SpanSink};
@@ -43,6 +46,7 @@ pub struct Machine {
     spool: MemoryDisk,
     payloads: MemoryDisk,
     stores: MemoryStores,
+    damaged: Damaged,
     http: Arc<dyn HttpClient>,
     spans: Arc<dyn SpanSink>,
     engine: Arc<dyn Engine>,
@@ -65,6 +69,7 @@ impl Machine {
             spool: MemoryDisk::new(1 << 30),
             payloads: MemoryDisk::new(1 << 30),
             stores: MemoryStores::new(FlushMode::EveryUnits(32)),
+            damaged: Damaged::default(),
             http: Arc::new(NoHttp),
             spans: Arc::new(NoSpans),
             engine: Arc::new(ModelEngine),
@@ -94,7 +99,10 @@ impl Machine {
             log_disk: Arc::new(self.log.clone()),
             spool_disk: Arc::new(self.spool.clone()),
             payload_disk: Arc::new(self.payloads.clone()),
-            stores: Arc::new(self.stores.clone()),
+            stores: Arc::new(DamageableStores {
+                inner: self.stores.clone(),
+                damaged: Arc::clone(&self.damaged),
+            }),
             engine: Arc::clone(&self.engine),
             apply: ThreadPool::start(2).unwrap(),
             http: Arc::clone(&self.http),
@@ -216,6 +224,11 @@ impl Machine {
         copy
     }
 
+    /// The state files of a group are damaged from now on.
+    pub fn damage(&self, group: GroupId) {
+        self.damaged.lock().unwrap().insert(group);
+    }
+
     /// The machine loses its log folder.
     pub fn lose_log(&mut self) {
         self.log = MemoryDisk::new(1 << 30);
@@ -305,8 +318,17 @@ pub async fn hashes(node: &Groups) -> Vec<(ShardId, u64, Option<StateHash>)> {
         .collect()
 }
 
-/// Polls until all nodes that hold a shard have the same state of it.
+/// Polls until all nodes that hold a shard have the same state of it. None may have lost an acknowledged entry: the
+/// repair of such a loss would hide its cause.
 pub async fn agree(nodes: &[&Groups]) {
+    agree_after_loss(nodes).await;
+    for node in nodes {
+        assert_eq!(node.repairs().reversions, 0, "{:?}", node.problems());
+    }
+}
+
+/// Like [`agree`], for a test that makes a node lose entries.
+pub async fn agree_after_loss(nodes: &[&Groups]) {
     eventually("equal states on every replica", || async {
         let mut all = Vec::new();
         for node in nodes {

@@ -46,6 +46,17 @@ pub(super) struct ConsumerInfo {
     /// When it was made: tells it from an earlier one of its name.
     pub(super) created: String,
     ack_floor: AckFloor,
+    /// Messages that were delivered and not acknowledged.
+    #[serde(default)]
+    pub(super) num_ack_pending: u64,
+    #[serde(default)]
+    config: ConsumerConfig,
+}
+
+#[derive(Debug, Default, Deserialize)]
+struct ConsumerConfig {
+    #[serde(default)]
+    opt_start_seq: u64,
 }
 
 #[derive(Debug, Deserialize)]
@@ -56,7 +67,9 @@ struct AckFloor {
 impl ConsumerInfo {
     /// The number up to which every message of the stream was acknowledged.
     pub(super) fn heard_through(&self) -> u64 {
-        self.ack_floor.stream_seq
+        // Before its first acknowledgement, a consumer may report 0 wherever it started.
+        let skipped = self.config.opt_start_seq.saturating_sub(1);
+        self.ack_floor.stream_seq.max(skipped)
     }
 }
 
@@ -141,7 +154,7 @@ pub(super) async fn stream_info(door: &Door, stream: &str) -> Result<StreamInfo,
 }
 
 /// Calls JetStream's interface.
-async fn ask<T: DeserializeOwned>(
+pub(super) async fn ask<T: DeserializeOwned>(
     door: &Door,
     call: &str,
     body: Option<&Value>,

@@ -39,15 +39,18 @@ impl Place<'_> {
 }
 
 /// Hands a message on, and answers it.
+///
+/// # Errors
+/// The worker did not get the message, and the stream is asked to deliver it again.
 pub(super) async fn take(
     door: &Door,
     name: &Address,
     (stream, known_by): (&str, KnownBy),
     message: &BusMessage,
-) {
+) -> Result<(), DoorError> {
     let Some(place) = message.reply.as_ref().and_then(place) else {
         tracing::warn!(worker = %name, stream, "a message that did not come from the stream was left out");
-        return;
+        return Ok(());
     };
     let send = |known_by| deliver(door, name, message, Some(place.key(stream, known_by)));
     let mut sent = send(known_by).await;
@@ -55,8 +58,8 @@ pub(super) async fn take(
         sent = send(KnownBy::Time).await;
     }
     let sequence = place.sequence;
-    let answer = match sent {
-        Ok(()) => "+ACK".to_owned(),
+    let (answer, outcome) = match sent {
+        Ok(()) => ("+ACK".to_owned(), Ok(())),
         Err(error) => {
             tracing::warn!(
                 worker = %name, stream, sequence, %error,
@@ -64,9 +67,12 @@ pub(super) async fn take(
             );
             if is_final(&error) {
                 door.count_heard_refused();
-                "+TERM".to_owned()
+                ("+TERM".to_owned(), Ok(()))
             } else {
-                format!("-NAK {{\"delay\":{}}}", PAUSE.as_nanos())
+                (
+                    format!("-NAK {{\"delay\":{}}}", PAUSE.as_nanos()),
+                    Err(error),
+                )
             }
         }
     };
@@ -77,6 +83,7 @@ pub(super) async fn take(
         // It comes again, and is known.
         tracing::debug!(worker = %name, stream, sequence, %error, "not acknowledged");
     }
+    outcome
 }
 
 /// Whether the number belongs to another message, which a stream of the same name had before.

@@ -12,6 +12,7 @@
 
 mod consumer;
 mod message;
+mod stalled;
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -136,12 +137,13 @@ impl Listener<'_> {
             known_by,
         });
         let (door, name, from) = (self.door, self.name, (self.stream, known_by));
+        // A message that is refused comes again; `watch` reports it if that goes on.
         let taken = messages.map(|message| async move { take(door, name, from, &message).await });
         tokio::select! {
-            () = taken.buffered(IN_FLIGHT).for_each(|()| async {}) => {
+            () = taken.buffered(IN_FLIGHT).for_each(|_| async {}) => {
                 Err(StreamError::Refused("the bus ended the subscription".to_owned()))
             }
-            lost = watch(&consumer, &info, &mut heard.through, self.standing) => {
+            lost = watch(&consumer, name, &info, heard, self.standing) => {
                 self.door.subscriptions().count_renewed();
                 Err(lost)
             }
@@ -179,16 +181,29 @@ impl Listener<'_> {
 /// Looks after the consumer, until it is gone.
 async fn watch(
     consumer: &Consumer<'_>,
+    name: &Address,
     known: &ConsumerInfo,
-    through: &mut u64,
+    heard: &mut Heard,
     standing: &Standing,
 ) -> StreamError {
+    // The acknowledged prefix at the last look, if messages were pending then.
+    let mut pending_after = None;
     loop {
         tokio::time::sleep(LOOK).await;
         match consumer.info().await {
             Ok(info) if info.created == known.created => {
-                *through = info.heard_through();
-                standing.hears();
+                heard.through = info.heard_through();
+                let now = (info.num_ack_pending > 0).then_some(heard.through);
+                let is_stalled = now.is_some() && now == pending_after;
+                pending_after = now;
+                let resolved = match is_stalled {
+                    true => stalled::resolve(consumer, (name, heard.known_by), info).await,
+                    false => Ok(()),
+                };
+                match resolved {
+                    Ok(()) => standing.hears(),
+                    Err(error) => standing.hears_nothing(&error.to_string()),
+                }
             }
             Ok(_) => return StreamError::Gone("the consumer was made anew".to_owned()),
             Err(StreamError::Gone(said)) => {

@@ -1,0 +1,85 @@
+//! Decides between two clusters that have the same name on one bus.
+//!
+//! An empty node that starts while all members are down cannot know that its cluster exists, and founds another. When
+//! the members return, the empty cluster dissolves and its nodes join theirs. Guarantees: a cluster into which a
+//! program was ever deployed never dissolves; a node that starts beside such a cluster is refused.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use transport::ClusterId;
+
+use super::discovery::BootstrapError;
+use crate::fatal::Fatal;
+use crate::records::identity::Keeper;
+use crate::routing::Router;
+
+/// The code with which a node ends after its empty cluster has dissolved. Its next start joins the other cluster.
+pub const DISSOLVED: &str = "E-cluster-dissolved";
+
+/// For a starting node: the empty cluster that still serves under its name, and that it has to wait for.
+/// `is_current` says whether the node's own system state is up to date.
+///
+/// # Errors
+/// `OtherCluster` if another cluster serves and will not give way.
+pub(super) fn awaited(
+    router: &Router,
+    own: ClusterId,
+    is_current: bool,
+) -> Result<Option<ClusterId>, BootstrapError> {
+    let mut awaited = None;
+    for report in router.board.recent_reports() {
+        let found = report.cluster;
+        if !report.serving || found == own {
+            continue;
+        }
+        let other = router.board.health(report.node).map(|health| health.weight);
+        match other.filter(|other| !other.has_data) {
+            Some(other) if !is_current || other.yields_to(router.weight()) => awaited = Some(found),
+            _ => return Err(BootstrapError::OtherCluster { found, own }),
+        }
+    }
+    Ok(awaited)
+}
+
+/// For a serving node: ends it if its cluster has to give way to another.
+pub(crate) async fn watch(router: Arc<Router>, keeper: Arc<Keeper>, fatal: Arc<Fatal>) {
+    let every = Duration::from_millis(router.limits.report_ms);
+    while !router.weight().has_data {
+        if let Some(found) = keeper.cluster().and_then(|own| stronger(&router, own)) {
+            let left = keeper.change(|identity| identity.dissolve());
+            let reason = match left {
+                Ok(()) => format!(
+                    "{DISSOLVED}: this node's cluster is empty, and the nodes of the cluster {found} with the same \
+                     name have returned; this node restarts to join them"
+                ),
+                Err(error) => error.to_string(),
+            };
+            tracing::warn!("{reason}");
+            return fatal.set(reason);
+        }
+        tokio::time::sleep(every).await;
+    }
+}
+
+/// Another cluster that this node's cluster has to give way to.
+fn stronger(router: &Router, own: ClusterId) -> Option<ClusterId> {
+    let system = router.system()?.group;
+    // An entry that is not applied yet could be a deploy.
+    if system.applied() < system.held() || system.is_being_repaired() {
+        return None;
+    }
+    let weight = router.weight();
+    let mut found = None;
+    for report in router.board.recent_reports() {
+        let other = router.board.health(report.node).map(|health| health.weight);
+        match other {
+            Some(other) if report.cluster == own && other.has_data => return None,
+            Some(other) if report.cluster != own && weight.yields_to(other) => {
+                found = Some(report.cluster);
+            }
+            _ => {}
+        }
+    }
+    found
+}

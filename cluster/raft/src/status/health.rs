@@ -1,0 +1,72 @@
+//! Collects the problems of this node for its reports, and looks up those of the other nodes.
+
+use cluster::store::GroupId;
+use transport::ShardId;
+
+use super::overview::Overview;
+use crate::errors::group_name;
+use crate::heartbeat::Health;
+use crate::types::{DIVERGED, NodeId, Problem, SYSTEM, group_of};
+
+/// Problems in one report, at most. Every node receives it twice a second.
+const PROBLEMS_MAX: usize = 20;
+
+impl Overview {
+    /// All groups of the cluster.
+    pub(crate) fn groups(&self) -> Vec<GroupId> {
+        let shards = self.router.states.borrow().shard_count;
+        let shards = (0..shards).map(|shard| group_of(ShardId(shard)));
+        std::iter::once(SYSTEM).chain(shards).collect()
+    }
+
+    /// The health of this node.
+    pub(crate) fn health(&self) -> Health {
+        let groups = self.groups();
+        let mut damaged = self.repairs.damaged(&groups);
+        let shortage = self.log.shortage();
+        let mut problems = Vec::from_iter(shortage.map(|text| Problem::error("disk", text)));
+        problems.extend(groups.iter().filter_map(|id| self.repairs.problem(*id)));
+        let shards = self.router.locals().into_iter();
+        let shards = shards.map(|local| local.group.clone());
+        for group in shards.chain(self.router.system().map(|system| system.group)) {
+            if let Some(failure) = group.failure()
+                && damaged.insert(group.id())
+            {
+                problems.push(Problem::error("replica", failure.to_string()));
+            }
+        }
+        problems.extend(self.quarantine.shards().into_iter().map(|shard| {
+            let name = group_name(group_of(shard));
+            let text = format!("{DIVERGED}: its replica of {name} differs from the majority");
+            Problem::error("replica", text)
+        }));
+        problems.extend(
+            self.other_problems
+                .get()
+                .into_iter()
+                .flat_map(|list| list()),
+        );
+        problems.sort_by_key(|problem| problem.is_warning);
+        if problems.len() > PROBLEMS_MAX {
+            let omitted = problems.split_off(PROBLEMS_MAX - 1);
+            problems.push(Problem {
+                message: format!("{} more problems; see the node's log", omitted.len()),
+                ..omitted[0].clone()
+            });
+        }
+        Health {
+            weight: self.router.weight(),
+            damaged: damaged.into_iter().map(|group| group.0).collect(),
+            problems,
+        }
+    }
+
+    /// The health of any member; `None` if it is silent or runs a release that does not report it.
+    pub(super) fn health_of(&self, node: NodeId) -> Option<Health> {
+        let router = &self.router;
+        match node == router.endpoint.local {
+            true => Some(self.health()),
+            false => router.board.health(node).filter(|_| router.is_heard(node)),
+        }
+    }
+}

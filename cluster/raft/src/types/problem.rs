@@ -1,0 +1,35 @@
+//! A problem that a node has found in itself, and reports to all other nodes.
+
+use serde::{Deserialize, Serialize};
+
+/// A problem of one node. It consists of text, so that a node can show problems that only a newer release knows.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Problem {
+    /// The affected part, such as `replica`, `disk` or `subscription`.
+    pub kind: String,
+    /// What is wrong.
+    pub message: String,
+    /// Whether the affected part still works, or works again.
+    pub is_warning: bool,
+}
+
+impl Problem {
+    /// Something does not work.
+    #[must_use]
+    pub fn error(kind: &str, message: String) -> Self {
+        Self {
+            kind: kind.to_owned(),
+            message,
+            is_warning: false,
+        }
+    }
+
+    /// Something works, but needs attention.
+    #[must_use]
+    pub fn warning(kind: &str, message: String) -> Self {
+        Self {
+            is_warning: true,
+            ..Self::error(kind, message)
+        }
+    }
+}

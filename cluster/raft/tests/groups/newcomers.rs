@@ -1,0 +1,85 @@
+//! An empty node that starts during an outage never displaces the nodes that hold the data.
+
+use cluster_raft::Groups;
+use cluster_raft::bootstrap::Discovery;
+use transport::ClusterId;
+use transport_memory::MemoryNetwork;
+
+use crate::common::workers::install;
+use crate::common::{Machine, PATIENCE, config, eventually, start_all};
+
+/// Three machines of a cluster with a program, all of them down.
+async fn outage(network: &MemoryNetwork) -> (Vec<Machine>, Option<ClusterId>) {
+    let mut machines: Vec<_> = (1..=3).map(|label| Machine::new(network, label)).collect();
+    let nodes = start_all(&machines, 1).await;
+    install(&nodes[0]).await;
+    let cluster = nodes[0].cluster();
+    for (machine, node) in machines.iter_mut().zip(nodes) {
+        machine.crash(node, 1);
+    }
+    machines.iter().for_each(Machine::reconnect);
+    (machines, cluster)
+}
+
+async fn start_empty(machine: &Machine) -> Groups {
+    let started = machine.start(config(4, Discovery::Expect(1), 1)).await;
+    started.unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_empty_cluster_dissolves_and_joins_the_nodes_that_return() {
+    let network = MemoryNetwork::default();
+    let (machines, cluster) = outage(&network).await;
+    let mut machine = Machine::new(&network, 4);
+    let newcomer = start_empty(&machine).await;
+    assert!(newcomer.wait_ready(PATIENCE).await);
+    assert_ne!(newcomer.cluster(), cluster);
+    let rejoin = async {
+        let reason = newcomer.failed().await;
+        assert!(reason.starts_with("E-cluster-dissolved"), "{reason}");
+        machine.crash(newcomer, 1);
+        machine.reconnect();
+        start_empty(&machine).await
+    };
+    let both = async { tokio::join!(start_all(&machines, 1), rejoin) };
+    let (nodes, newcomer) = tokio::time::timeout(PATIENCE, both).await.unwrap();
+    assert_eq!((nodes[0].cluster(), newcomer.cluster()), (cluster, cluster));
+    eventually("the newcomer has the program", || async {
+        !newcomer.system().borrow().programs.is_empty()
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_empty_node_founds_nothing_beside_a_member_that_waits_for_its_quorum() {
+    let network = MemoryNetwork::default();
+    let (machines, cluster) = outage(&network).await;
+    let (first, fourth) = (
+        config(1, Discovery::Expect(3), 1),
+        config(4, Discovery::Expect(1), 1),
+    );
+    let (member, empty) = (first.beginning.clone(), fourth.beginning.clone());
+    let machine = Machine::new(&network, 4);
+    let newcomer = async {
+        eventually("the member waits", || async {
+            member.waits().contains("no quorum")
+        })
+        .await;
+        machine.start(fourth).await.unwrap()
+    };
+    let others = async {
+        eventually("the newcomer waits", || async {
+            empty.waits().contains("waits to join")
+        })
+        .await;
+        crate::common::start_with(&machines[1..], |label| {
+            config(label, Discovery::Expect(3), 1)
+        })
+        .await
+    };
+    let (first, newcomer, _others) = tokio::join!(machines[0].start(first), newcomer, others);
+    assert_eq!(
+        (first.unwrap().cluster(), newcomer.cluster()),
+        (cluster, cluster)
+    );
+}

@@ -1,0 +1,56 @@
+//! Compares table files with the checksums that were recorded when they were written.
+//!
+//! It reads the files themselves, so the block cache neither hides damage nor loses its content.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::ops::ControlFlow;
+use std::path::Path;
+
+use fjall::{AbstractTree, Keyspace};
+use xxhash_rust::xxh3::Xxh3;
+
+use super::damage::is_io_damage;
+
+/// Bytes that are read at a time.
+pub(super) const CHUNK_BYTES: usize = 256 << 10;
+
+/// Describes the first damaged table of a keyspace. `pace` is called after each full chunk, and can end the check.
+pub(super) fn find_damage(
+    keyspace: &Keyspace,
+    mut pace: impl FnMut() -> ControlFlow<()>,
+) -> Option<String> {
+    // The version keeps its files on disk, even if a merge replaces them meanwhile.
+    let version = keyspace.tree.current_version();
+    for table in version.iter_tables() {
+        let path = table.path.display();
+        match checksum(&table.path, &mut pace) {
+            Ok(None) => return None,
+            Ok(Some(found)) if found == table.checksum().into_u128() => {}
+            Ok(Some(_)) => return Some(format!("the checksum of `{path}` does not match")),
+            Err(error) if is_io_damage(&error) => {
+                return Some(format!("`{path}` cannot be read: {error}"));
+            }
+            Err(error) => tracing::warn!(%path, %error, "a state file was not verified"),
+        }
+    }
+    None
+}
+
+/// The checksum of a file, or `None` if `pace` ended the check.
+fn checksum(path: &Path, pace: &mut impl FnMut() -> ControlFlow<()>) -> io::Result<Option<u128>> {
+    let mut file = File::open(path)?;
+    let (mut hasher, mut chunk) = (Xxh3::new(), Vec::new());
+    loop {
+        chunk.clear();
+        let mut next = (&mut file).take(CHUNK_BYTES as u64);
+        let bytes = next.read_to_end(&mut chunk)?;
+        hasher.update(&chunk);
+        if bytes < CHUNK_BYTES {
+            return Ok(Some(hasher.digest128()));
+        }
+        if pace().is_break() {
+            return Ok(None);
+        }
+    }
+}

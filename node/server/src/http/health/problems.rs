@@ -1,0 +1,74 @@
+//! Lists the problems of the server's own parts. Every node reports them to all others, so that `troupe doctor` and
+//! `troupe cluster status` show them at whichever node they ask.
+
+use std::sync::Arc;
+
+use cluster_raft::status::ProblemSource;
+use cluster_raft::types::Problem;
+
+use crate::door::Door;
+use crate::http::Context;
+
+const DAY_SECONDS: u64 = 24 * 60 * 60;
+/// Automatic renewal would have replaced a certificate that expires sooner than this.
+const CERTIFICATE_WARNING_DAYS: u64 = 14;
+
+impl Context {
+    /// The source of the problems of this node.
+    pub(crate) fn problem_source(&self) -> ProblemSource {
+        source(self)
+    }
+}
+
+fn source(context: &Context) -> ProblemSource {
+    // The gateway owns the groups, which own the source.
+    let door = Arc::downgrade(&context.door);
+    let (access, encryption) = (context.access.clone(), context.encryption.clone());
+    Box::new(move || {
+        let door = door.upgrade();
+        let door = door.as_ref().and_then(|door| door.get());
+        let mut problems = door.map_or_else(Vec::new, |door| of_subscriptions(door));
+        if access.as_ref().is_some_and(|access| access.is_refused())
+            || encryption.as_ref().is_some_and(|one| one.is_refused())
+        {
+            let text =
+                "it ignores an invalid file in its folder of secrets; its log names the file";
+            problems.push(Problem::error("secrets", text.to_owned()));
+        }
+        let seconds_left = encryption.as_ref().and_then(|one| one.seconds_left());
+        problems.extend(seconds_left.and_then(of_certificate));
+        problems
+    })
+}
+
+fn of_subscriptions(door: &Door) -> Vec<Problem> {
+    let unheard = door.subscriptions().unheard();
+    let mut refused = door.bus().refused_patterns();
+    refused.retain(|pattern| unheard.iter().all(|one| one.source != *pattern));
+    let workers = unheard.iter().map(|one| {
+        format!(
+            "{} receives nothing from `{}`: {}",
+            one.worker, one.source, one.reason
+        )
+    });
+    let others = refused
+        .iter()
+        .map(|pattern| format!("the NATS server refuses its subscription to `{pattern}`"));
+    workers
+        .chain(others)
+        .map(|text| Problem::error("subscription", text))
+        .collect()
+}
+
+fn of_certificate(seconds_left: u64) -> Option<Problem> {
+    const KIND: &str = "certificate";
+    let days = seconds_left / DAY_SECONDS;
+    match seconds_left {
+        0 => Some(Problem::error(
+            KIND,
+            "its certificate has expired".to_owned(),
+        )),
+        _ => (days < CERTIFICATE_WARNING_DAYS)
+            .then(|| Problem::warning(KIND, format!("its certificate expires in {days} days"))),
+    }
+}

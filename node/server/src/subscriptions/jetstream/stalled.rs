@@ -1,0 +1,90 @@
+//! Gets a consumer moving again whose oldest message stays unacknowledged.
+//!
+//! The client library drops its connection when a subject or a header is not UTF-8, so such a message never arrives,
+//! however often the stream delivers it. JetStream's API returns any message as JSON. The message is then taken under
+//! its usual idempotency key, so it reaches the worker once even if a delivery succeeds as well.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde::Deserialize;
+use serde_json::json;
+use transport::{Address, BusMessage, Headers, Subject};
+
+use super::super::feed::IN_FLIGHT;
+use super::consumer::{Consumer, ConsumerInfo, StreamError, ask};
+use super::message::{KnownBy, take};
+
+#[derive(Deserialize)]
+struct Fetched {
+    message: Stored,
+}
+
+/// A message as the stream stores it.
+#[derive(Deserialize)]
+struct Stored {
+    subject: String,
+    seq: u64,
+    /// In Base64.
+    #[serde(default)]
+    data: String,
+    /// In the format of RFC 3339.
+    time: String,
+}
+
+/// Takes the unacknowledged messages of a stalled consumer, oldest first, until it has none or they do not go through.
+///
+/// # Errors
+/// A message cannot be fetched, or the worker does not accept it.
+pub(super) async fn resolve(
+    consumer: &Consumer<'_>,
+    (name, known_by): (&Address, KnownBy),
+    mut info: ConsumerInfo,
+) -> Result<(), StreamError> {
+    for _ in 0..IN_FLIGHT {
+        let through = info.heard_through();
+        let (sequence, message) = fetch(consumer, through + 1).await?;
+        let taken = take(consumer.door, name, (consumer.stream, known_by), &message).await;
+        taken.map_err(|error| {
+            StreamError::Refused(format!(
+                "message {sequence} of the stream is refused: {error}"
+            ))
+        })?;
+        // The server processes acknowledgements asynchronously.
+        tokio::time::sleep(ACKNOWLEDGE_PAUSE).await;
+        info = consumer.info().await?;
+        if info.num_ack_pending == 0 || info.heard_through() == through {
+            break;
+        }
+    }
+    Ok(())
+}
+
+const ACKNOWLEDGE_PAUSE: std::time::Duration = std::time::Duration::from_millis(20);
+
+/// The first message from number `first` on, with the reply subject that a delivery would have.
+async fn fetch(consumer: &Consumer<'_>, first: u64) -> Result<(u64, BusMessage), StreamError> {
+    let Consumer { door, stream, name } = consumer;
+    let wanted = json!({ "seq": first, "next_by_subj": ">" });
+    let fetched: Fetched = ask(door, &format!("STREAM.MSG.GET.{stream}"), Some(&wanted)).await?;
+    let Stored {
+        subject,
+        seq,
+        data,
+        time,
+    } = fetched.message;
+    let time = chrono::DateTime::parse_from_rfc3339(&time).ok();
+    let time = time.and_then(|time| time.timestamp_nanos_opt());
+    let (Some(time), Ok(payload)) = (time, STANDARD.decode(data)) else {
+        return Err(StreamError::Refused(format!(
+            "JetStream returns message {seq} in an unknown format"
+        )));
+    };
+    let reply = format!("$JS.ACK.{stream}.{name}.1.{seq}.0.{time}.0");
+    let message = BusMessage {
+        subject: Subject::received(&subject),
+        reply: Some(Subject::received(&reply)),
+        headers: Headers::new(),
+        payload: payload.into(),
+    };
+    Ok((seq, message))
+}

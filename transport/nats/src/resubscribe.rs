@@ -1,0 +1,78 @@
+//! A subscription of the client library that subscribes again after the server has refused it.
+
+use async_nats::{Client, Message, SubscribeError, Subscriber};
+use futures::StreamExt;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use crate::limits::RESUBSCRIBE_DELAY;
+use crate::refusals::{Refusals, Refused};
+
+/// Dropping it unsubscribes.
+pub(crate) struct Resubscriber {
+    client: Client,
+    pattern: String,
+    queue_group: Option<String>,
+    refusals: watch::Receiver<Refused>,
+    subscriber: Subscriber,
+    subscribed_at: Instant,
+    /// Whether `subscriber` has been unsubscribed, and is replaced when it is empty.
+    is_ending: bool,
+}
+
+impl Resubscriber {
+    pub(crate) async fn new(
+        client: &Client,
+        (pattern, queue_group): (String, Option<String>),
+        refusals: &Refusals,
+    ) -> Result<Self, SubscribeError> {
+        // Both precede the subscription, so that no refusal of it is missed.
+        let (refusals, subscribed_at) = (refusals.watch(), Instant::now());
+        Ok(Self {
+            subscriber: subscribe(client, pattern.clone(), queue_group.clone()).await?,
+            client: client.clone(),
+            pattern,
+            queue_group,
+            refusals,
+            subscribed_at,
+            is_ending: false,
+        })
+    }
+
+    /// The next message, or `None` once the connection is closed.
+    pub(crate) async fn next(&mut self) -> Option<Message> {
+        loop {
+            if self.is_ending {
+                // A reconnect may have restored the old subscription. What it has received is delivered first.
+                if let Some(message) = self.subscriber.next().await {
+                    return Some(message);
+                }
+                (self.is_ending, self.subscribed_at) = (false, Instant::now());
+                let again = subscribe(&self.client, self.pattern.clone(), self.queue_group.clone());
+                self.subscriber = again.await.ok()?;
+            }
+            let (pattern, since) = (&self.pattern, self.subscribed_at);
+            let is_refused = |all: &Refused| all.get(pattern).is_some_and(|at| *at >= since);
+            let refused = async { self.refusals.wait_for(is_refused).await.is_ok() };
+            tokio::select! {
+                biased;
+                message = self.subscriber.next() => return message,
+                true = refused => {}
+            }
+            tokio::time::sleep(RESUBSCRIBE_DELAY).await;
+            self.subscriber.unsubscribe().await.ok()?;
+            self.is_ending = true;
+        }
+    }
+}
+
+async fn subscribe(
+    client: &Client,
+    pattern: String,
+    queue_group: Option<String>,
+) -> Result<Subscriber, SubscribeError> {
+    match queue_group {
+        Some(group) => client.queue_subscribe(pattern, group).await,
+        None => client.subscribe(pattern).await,
+    }
+}
