@@ -154,7 +154,7 @@ impl Workers {
             return Ok(None);
         };
         let waiting = instance.record.mailbox.waiting;
-        self.hot.put(place, instance, false);
+        self.hot.put(place, instance);
         Ok(
             (waiting >= self.outbox.records.limits.mailbox_soft).then(|| Refusal {
                 code: codes::BUSY.to_owned(),
@@ -181,7 +181,7 @@ impl Workers {
             return Ok(None);
         };
         let status = instance.record.status;
-        self.hot.put(place, instance, false);
+        self.hot.put(place, instance);
         Ok(Some(status))
     }
 }

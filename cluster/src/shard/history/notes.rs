@@ -41,7 +41,7 @@ impl Records {
         outcome: &TurnOutcome,
         console: Vec<String>,
     ) -> Result<(), ShardError> {
-        let record = &mut instance.record;
+        let record = &mut *instance.record;
         let bytes_max = match self.bounds_steps() {
             true => INPUT_BYTES_MAX,
             false => usize::MAX,

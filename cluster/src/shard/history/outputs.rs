@@ -42,7 +42,7 @@ impl Workers {
             .outbox
             .records
             .emit(&mut instance.record, message.stamp, message.body);
-        self.hot.put(place, instance, true);
+        self.hot.put(place, instance);
         emitted
     }
 }

@@ -81,7 +81,6 @@ impl Workers {
         };
         let record = &mut instance.record;
         let ended = record.status != InstanceStatus::Running && record.ended_ms == Some(ended_ms);
-        let before = *room;
         while *room > 0
             && self.outbox.records.meta.history_bytes > prune.keep_bytes
             && record.history_first <= record.step
@@ -90,7 +89,7 @@ impl Workers {
             self.outbox.records.prune_step(record)?;
             *room -= 1;
         }
-        self.hot.put(place, instance, *room < before);
+        self.hot.put(place, instance);
         Ok(())
     }
 
@@ -127,7 +126,7 @@ impl Workers {
                 left -= 1;
                 room -= 1;
             }
-            self.hot.put(place, instance, goes);
+            self.hot.put(place, instance);
             if room == 0 {
                 return Ok(Some(PruneFrom::Running(Bytes::from(successor(&key)))));
             }

@@ -52,7 +52,7 @@ impl Workers {
             return Ok(());
         };
         let is_explicit = self.outbox.has_own_retention(&instance.record)?;
-        let record = &mut instance.record;
+        let record = &mut *instance.record;
         let ended = record.status != InstanceStatus::Running && record.ended_ms == Some(ended_ms);
         let mut room = RETIRED_PER_JOB;
         while room > 0 && (ended || self.outbox.records.oldest_step_ended(record, ended_ms)?) {
@@ -82,7 +82,7 @@ impl Workers {
         }
         if room == 0 {
             let instance_address = record.address.clone();
-            self.hot.put(place, instance, true);
+            self.hot.put(place, instance);
             self.outbox.push(Job::Retire {
                 instance: instance_address,
                 ended_ms,
@@ -95,7 +95,7 @@ impl Workers {
             self.hot.remove(place, &instance, &mut *records.store, kept);
             self.tell_removed(address, &cause)?;
         } else {
-            self.hot.put(place, instance, true);
+            self.hot.put(place, instance);
         }
         Ok(())
     }

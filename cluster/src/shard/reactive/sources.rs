@@ -366,7 +366,7 @@ impl Workers {
                 run.map(|run| self.outbox.records.said_of(&instance, &*run, part))
             }
         };
-        self.hot.put(place, instance, false);
+        self.hot.put(place, instance);
         Ok(said.unwrap_or_else(|| Said {
             body: self.outbox.records.absent(source, part),
             version: 0,

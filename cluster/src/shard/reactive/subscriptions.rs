@@ -82,7 +82,7 @@ impl Outbox {
     pub(crate) fn leave_sources(&mut self, instance: &mut Instance) -> Result<(), ShardError> {
         self.withdraw_calls(instance)?;
         self.leave_place(&instance.record)?;
-        let record = &mut instance.record;
+        let record = &mut *instance.record;
         for read in std::mem::take(&mut record.sources) {
             let cause = record.cause.clone();
             let stamp = self.records.own_stamp(Some(&cause));
@@ -252,7 +252,7 @@ impl Workers {
         // A source that no address could be made of is no record.
         let is_own = message.from.as_ref() == Some(&record.address);
         if is_gone || !(reads || is_own) {
-            self.hot.put(place, instance, false);
+            self.hot.put(place, instance);
             return self.outbox.answer_gone(watch, message);
         }
         self.answer_running(place, instance, message)
@@ -280,12 +280,12 @@ impl Workers {
         if let Some((place, instance)) = self.take(source)? {
             if instance.record.status == InstanceStatus::Running {
                 if instance.record.program == program {
-                    self.hot.put(place, instance, false);
+                    self.hot.put(place, instance);
                     return Ok(());
                 }
                 return self.begin_in(place, instance, program);
             }
-            self.hot.put(place, instance, false);
+            self.hot.put(place, instance);
         }
         let spawn = Spawn {
             stamp: cause.clone(),
@@ -353,7 +353,7 @@ impl Workers {
                 &record.address,
             );
         }
-        self.hot.put(place, instance, true);
+        self.hot.put(place, instance);
         Ok(())
     }
 
@@ -377,14 +377,14 @@ impl Workers {
         let due = instance.record.unread_until_ms;
         let running = instance.record.status == InstanceStatus::Running;
         if !running || due.is_none_or(|due| due > self.outbox.records.now_ms) {
-            self.hot.put(place, instance, false);
+            self.hot.put(place, instance);
             return Ok(());
         }
         instance.record.unread_until_ms = None;
         if !self.sources.is_read(source) {
             self.end_in_silence(&mut instance)?;
         }
-        self.hot.put(place, instance, true);
+        self.hot.put(place, instance);
         Ok(())
     }
 

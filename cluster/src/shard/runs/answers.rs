@@ -47,7 +47,7 @@ impl Workers {
                 self.outbox
                     .records
                     .note_message(&message, MessageFate::Late);
-                self.hot.put(place, instance, false);
+                self.hot.put(place, instance);
                 return Ok(());
             }
             let cause = Failure::new(
@@ -58,7 +58,7 @@ impl Workers {
                     instance.record.status.as_str()
                 ),
             );
-            self.hot.put(place, instance, false);
+            self.hot.put(place, instance);
             return self.outbox.records.dead_letter(message, cause, None);
         }
         self.outbox.hear(&mut instance)?;
@@ -82,7 +82,7 @@ impl Workers {
                 .records
                 .note_message(&message, MessageFate::Late);
         }
-        self.hot.put(place, instance, true);
+        self.hot.put(place, instance);
         Ok(())
     }
 
@@ -109,7 +109,7 @@ impl Workers {
         let kept = &mut instance.record.retry_replies;
         kept.retain(|kept| watch(kept.intent).is_none() || watch(kept.intent) != new);
         kept.push(message);
-        self.hot.put(place, instance, true);
+        self.hot.put(place, instance);
         Ok(())
     }
 

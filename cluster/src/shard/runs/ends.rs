@@ -65,7 +65,7 @@ impl Workers {
                 self.end_run(instance, InstanceStatus::Killed, None, Some(&thrown))
             }
             End::Failed(thrown) => {
-                if let (Some(run), Some(before)) = (&mut instance.run, before) {
+                if let (Some(run), Some(before)) = (&mut *instance.run, before) {
                     run.go_back_to(&*before);
                 }
                 self.rest_or_fail(program, instance, given, thrown)
@@ -101,7 +101,7 @@ impl Workers {
             let cause = instance.record.cause.clone();
             self.tell_readers(instance, &*run, &cause, 0)?;
         }
-        let record = &mut instance.record;
+        let record = &mut *instance.record;
         record.ended_ms = Some(self.outbox.records.now_ms);
         record.retry_timers.clear();
         record.result = result.cloned();
@@ -123,7 +123,7 @@ impl Workers {
     }
 
     pub(in crate::shard) fn cancel_timers(&mut self, instance: &mut Instance) {
-        let record = &mut instance.record;
+        let record = &mut *instance.record;
         for set in std::mem::take(&mut record.timers) {
             self.timers.cancel(
                 &mut *self.outbox.records.store,
@@ -235,7 +235,7 @@ impl Outbox {
         result: Option<&Body>,
         error: Option<&Thrown>,
     ) -> Result<(), ShardError> {
-        let record = &mut instance.record;
+        let record = &mut *instance.record;
         let Some(watcher) = record.watcher.clone() else {
             return Ok(());
         };

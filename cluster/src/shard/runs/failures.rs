@@ -71,7 +71,7 @@ impl Workers {
         let Some(due_ms) = due_ms else {
             return self.end_run(instance, InstanceStatus::Failed, None, Some(&thrown));
         };
-        let record = &mut instance.record;
+        let record = &mut *instance.record;
         match given.input {
             TurnInput::Timer { timer } => record.retry_timers.push(timer),
             TurnInput::Reply { .. } | TurnInput::Told { .. } => Workers::keep_reply(record, given),
@@ -131,7 +131,7 @@ impl Workers {
         let rests_on =
             due.is_none_or(|due| due > self.outbox.records.now_ms) || instance.record.is_paused;
         if !running || rests_on {
-            self.hot.put(place, instance, false);
+            self.hot.put(place, instance);
             return Ok(());
         }
         instance.record.rests_until_ms = None;
@@ -151,7 +151,7 @@ impl Workers {
         if self.outbox.is_mended(&instance.record, &facts)? {
             let stamp = self.outbox.records.own_stamp(Some(&instance.record.cause));
             instance.record.retry_replies = replies;
-            self.hot.put(place, instance, true);
+            self.hot.put(place, instance);
             // That the program has the worker was checked just now.
             return self.restart(address, stamp).map(drop);
         }
@@ -168,7 +168,7 @@ impl Workers {
     ) -> Result<(), ShardError> {
         if let Some(due_ms) = instance.record.rests_until_ms {
             let address = instance.record.address.clone();
-            self.hot.put(place, instance, true);
+            self.hot.put(place, instance);
             return match due_ms <= self.outbox.records.now_ms {
                 true => self.rested(&address),
                 false => Ok(()),
@@ -183,7 +183,7 @@ impl Workers {
             return self.answer_again(replies);
         }
         let address = instance.record.address.clone();
-        self.hot.put(place, instance, true);
+        self.hot.put(place, instance);
         self.answer_again(replies)?;
         match self.take(&address)? {
             Some((place, instance)) => self.release(place, instance, timers),
@@ -199,7 +199,7 @@ impl Workers {
     ) -> Result<(), ShardError> {
         let address = instance.record.address.clone();
         self.outbox.queue_wake(&mut instance);
-        self.hot.put(place, instance, true);
+        self.hot.put(place, instance);
         for timer in timers {
             self.fire_again(&address, timer)?;
         }
@@ -223,15 +223,15 @@ impl Workers {
         let spawn = spawn_again(record, program, record.cause.clone());
         let address = record.address.clone();
         instance.record.status = InstanceStatus::Failed;
-        instance.run = None;
-        self.hot.put(place, instance, true);
+        *instance.run = None;
+        self.hot.put(place, instance);
         // The program is held, so the run begins; that its worker is there was checked before.
         let _ = self.start_run(spawn, StartedBy::Message)?;
         if let Some((place, mut instance)) = self.take(&address)? {
             if instance.record.status == InstanceStatus::Running {
                 instance.record.failures = failures;
             }
-            self.hot.put(place, instance, true);
+            self.hot.put(place, instance);
         }
         Ok(())
     }

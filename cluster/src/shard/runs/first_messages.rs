@@ -56,7 +56,7 @@ impl Workers {
             return self.mailbox_put(place, instance, message);
         }
         let last = Last::of(&instance.record);
-        self.hot.put(place, instance, false);
+        self.hot.put(place, instance);
         self.begin_after(&last, message, None)
     }
 
@@ -67,13 +67,13 @@ impl Workers {
         mut instance: Box<Instance>,
     ) -> Result<(), ShardError> {
         if instance.record.mailbox.waiting == 0 {
-            self.hot.put(place, instance, true);
+            self.hot.put(place, instance);
             return Ok(());
         }
         instance.record.mailbox.offered = instance.record.mailbox.first;
         let oldest = self.outbox.records.mailbox_take(&mut instance)?;
         let last = Last::of(&instance.record);
-        self.hot.put(place, instance, true);
+        self.hot.put(place, instance);
         let Some((number, message)) = oldest else {
             return Ok(());
         };
@@ -81,7 +81,7 @@ impl Workers {
         self.begin_after(&last, message, Some(number))?;
         if let Some((place, mut instance)) = self.take(&address)? {
             self.outbox.queue_wake(&mut instance);
-            self.hot.put(place, instance, true);
+            self.hot.put(place, instance);
         }
         Ok(())
     }
@@ -239,7 +239,7 @@ impl Workers {
             }
             Some((place, instance)) => {
                 let status = instance.record.status.as_str();
-                self.hot.put(place, instance, false);
+                self.hot.put(place, instance);
                 let cause = Failure::new(
                     codes::ENDED,
                     format!("{} {status} before it took a message", message.to),
@@ -269,7 +269,7 @@ impl Workers {
         self.outbox
             .records
             .mailbox_return(&mut instance, number, &message);
-        self.hot.put(place, instance, true);
+        self.hot.put(place, instance);
         Ok(())
     }
 }

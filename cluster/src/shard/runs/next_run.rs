@@ -155,7 +155,7 @@ impl Workers {
                 .label_anew(&instance.record, &mut *run)?;
             instance.record.snapshot = Some(left.snapshot);
         }
-        self.hot.put(place, instance, failed);
+        self.hot.put(place, instance);
         Ok(())
     }
 
@@ -172,7 +172,7 @@ impl Workers {
         let program = match self.outbox.next_program(&instance.record)? {
             Ok(program) => program,
             Err(cause) => {
-                self.hot.put(place, instance, false);
+                self.hot.put(place, instance);
                 return Ok(Err(cause));
             }
         };
@@ -187,7 +187,7 @@ impl Workers {
         }
         let replies = std::mem::take(&mut instance.record.retry_replies);
         let spawn = spawn_again(&instance.record, program, stamp);
-        self.hot.put(place, instance, true);
+        self.hot.put(place, instance);
         let started = self.start_run(spawn, StartedBy::Restart)?;
         self.answer_again(replies)?;
         Ok(started)
@@ -199,7 +199,7 @@ impl Workers {
             return Ok(false);
         };
         let keeps = self.outbox.keeps_state(&instance);
-        self.hot.put(place, instance, false);
+        self.hot.put(place, instance);
         keeps
     }
 }

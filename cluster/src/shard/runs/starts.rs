@@ -143,7 +143,7 @@ impl Workers {
 
     fn put_back(&mut self, existing: Option<(Place, Box<Instance>)>) {
         if let Some((place, instance)) = existing {
-            self.hot.put(place, instance, false);
+            self.hot.put(place, instance);
         }
     }
 
@@ -217,7 +217,7 @@ impl Workers {
                 )
             }
         };
-        instance.run = Some(run.expect("the program has the worker: its facts were read"));
+        *instance.run = Some(run.expect("the program has the worker: its facts were read"));
         (place, instance)
     }
 }

@@ -46,7 +46,7 @@ impl Records {
         instance: &mut Instance,
         thrown: Thrown,
     ) -> Given {
-        let record = &mut instance.record;
+        let record = &mut *instance.record;
         record.failures = 1;
         record.error = Some(thrown.failure);
         let from = record.address.with_key(SENDER_KEY).ok();

@@ -4,6 +4,8 @@
 //! Guarantees: a cache only; what is read is what was written; nothing depends on what is in it; between
 //! two entries it takes no more memory than it was given. Leaves to others: what the record means.
 
+use std::ops::{Deref, DerefMut};
+
 use bytes::Bytes;
 use transport::Address;
 
@@ -18,12 +20,33 @@ use crate::shard::state::census::{Counts, Tally};
 use crate::shard::state::places::Places;
 use crate::store::StateStore;
 
+/// A part of an instance that is stored. Mutable access marks it, so that no change can stay in the cache alone.
+pub(crate) struct Tracked<T> {
+    value: T,
+    is_changed: bool,
+}
+
+impl<T> Deref for Tracked<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.value
+    }
+}
+
+impl<T> DerefMut for Tracked<T> {
+    fn deref_mut(&mut self) -> &mut T {
+        self.is_changed = true;
+        &mut self.value
+    }
+}
+
 /// An instance in memory.
 pub(crate) struct Instance {
     /// What is stored. While `run` is there, its snapshot is only made when it is written.
-    pub record: InstanceRecord,
+    pub record: Tracked<InstanceRecord>,
     /// The decoded run.
-    pub run: Option<Box<dyn Run>>,
+    pub run: Tracked<Option<Box<dyn Run>>>,
     /// The hash of the record as it is stored.
     folded: Option<u128>,
     /// What it did when it was last read or written.
@@ -68,14 +91,26 @@ const fn weight(record_bytes: usize, run_bytes: usize) -> usize {
 impl Instance {
     pub(crate) fn new(record: InstanceRecord) -> Box<Instance> {
         Box::new(Instance {
-            record,
-            run: None,
+            record: Tracked {
+                value: record,
+                is_changed: true,
+            },
+            run: Tracked {
+                value: None,
+                is_changed: false,
+            },
             folded: None,
             tally: None,
             pieces: 0,
             weight: 0,
             used: true,
         })
+    }
+
+    /// Replaces the snapshot by the run that it encodes. What would be stored stays the same.
+    pub(crate) fn set_decoded(&mut self, run: Box<dyn Run>) {
+        self.record.value.snapshot = None;
+        self.run.value = Some(run);
     }
 
     /// Whether it can take a message now.
@@ -107,6 +142,7 @@ impl Hot {
             return Ok(None);
         };
         let mut instance = Instance::new(decode(&key, &bytes)?);
+        instance.record.is_changed = false;
         instance.folded = Some(hash::record(&bytes));
         instance.tally = Some(Tally::of(&instance.record));
         instance.pieces = pieces;
@@ -122,8 +158,10 @@ impl Hot {
         Place(self.places.add(hash::address(&address), address))
     }
 
-    /// Puts an instance back; `changed` means that it is to be written.
-    pub(crate) fn put(&mut self, place: Place, mut instance: Box<Instance>, changed: bool) {
+    /// Puts an instance back. It is written at the end of the entry if it was accessed mutably.
+    pub(crate) fn put(&mut self, place: Place, mut instance: Box<Instance>) {
+        let changed = std::mem::take(&mut instance.record.is_changed)
+            | std::mem::take(&mut instance.run.is_changed);
         instance.used = true;
         self.out -= 1;
         *self.places.content(place.0) = Some(instance);
@@ -169,16 +207,16 @@ impl Hot {
             let Some(instance) = self.places.content(at).as_mut() else {
                 continue;
             };
-            if let Some(run) = &instance.run {
-                instance.record.snapshot = Some(run.snapshot());
+            if let Some(run) = &*instance.run {
+                instance.record.value.snapshot = Some(run.snapshot());
             }
             let run_bytes = instance.record.snapshot.as_ref().map_or(0, Bytes::len);
-            let bytes = keys::encode_record(&instance.record);
+            let bytes = keys::encode_record(&*instance.record);
             self.bytes -= instance.weight;
             instance.weight = weight(bytes.len(), run_bytes);
             self.bytes += instance.weight;
             if instance.run.is_some() {
-                instance.record.snapshot = None;
+                instance.record.value.snapshot = None;
             }
             let hash = hash::record(&bytes);
             meta.fold(instance.folded, Some(hash));

@@ -292,7 +292,7 @@ impl Workers {
         };
         let record = &instance.record;
         let is_undoing = record.status == InstanceStatus::Running && record.started_ms <= until_ms;
-        self.hot.put(place, instance, false);
+        self.hot.put(place, instance);
         Ok(!is_undoing)
     }
 
@@ -305,7 +305,7 @@ impl Workers {
         };
         let record = &instance.record;
         let awaits = record.status != InstanceStatus::Running && record.wake_queued;
-        self.hot.put(place, instance, false);
+        self.hot.put(place, instance);
         Ok(awaits)
     }
 }

@@ -96,14 +96,16 @@ impl Workers {
         mut instance: Box<Instance>,
         message: Message,
     ) -> Result<(), ShardError> {
+        self.outbox.load_run(&mut instance)?;
+        let is_open = instance.record.mailbox.waiting == 0 && instance.is_open();
+        if !is_open && self.outbox.is_reactive(&instance)? {
+            self.hot.put(place, instance);
+            return self.outbox.records.refuse_message(message);
+        }
         self.outbox.hear(&mut instance)?;
-        if instance.record.mailbox.waiting == 0 && instance.is_open() {
+        if is_open {
             let given = self.outbox.records.given(message);
             return self.turn(place, instance, &given);
-        }
-        if self.outbox.is_reactive(&instance)? {
-            self.hot.put(place, instance, false);
-            return self.outbox.records.refuse_message(message);
         }
         self.mailbox_put(place, instance, message)
     }

@@ -23,13 +23,13 @@ impl Workers {
         let Some((place, mut instance)) = self.take(address)? else {
             return Ok(());
         };
-        let record = &mut instance.record;
+        let record = &mut *instance.record;
         let rests = record.holds_still();
         if rests {
             record.retry_timers.push(timer);
         }
         if rests || record.status != InstanceStatus::Running {
-            self.hot.put(place, instance, true);
+            self.hot.put(place, instance);
             return Ok(());
         }
         let cause = record.cause.clone();
@@ -58,13 +58,13 @@ impl Workers {
             .position(|set| set.timer == timer && set.due_ms <= self.outbox.records.now_ms);
         let running = instance.record.status == InstanceStatus::Running;
         let (Some(at), true) = (set, running) else {
-            self.hot.put(place, instance, false);
+            self.hot.put(place, instance);
             return Ok(());
         };
         instance.record.timers.remove(at);
         if instance.record.holds_still() {
             instance.record.retry_timers.push(timer);
-            self.hot.put(place, instance, true);
+            self.hot.put(place, instance);
             return Ok(());
         }
         let stamp = self
@@ -105,7 +105,7 @@ impl Workers {
                 let cause = set
                     .find(|set| set.timer == due.timer && set.due_ms == due.due_ms)
                     .map(|set| set.cause.clone());
-                self.hot.put(place, instance, false);
+                self.hot.put(place, instance);
                 let Some(cause) = cause else { return Ok(()) };
                 Job::Timer {
                     instance: due.owner,

@@ -39,7 +39,7 @@ impl Workers {
         let (at, count) = (self.outbox.records.time_of_turn(), effects.len() as u32);
         let hash = effects_hash(&effects);
         for (ordinal, effect) in effects.into_iter().enumerate() {
-            let record = &mut instance.record;
+            let record = &mut *instance.record;
             match effect {
                 Effect::SetTimer { timer, at_ms } => {
                     self.set_timer(record, timer, at_ms, &given.stamp);

@@ -56,13 +56,13 @@ impl Workers {
             .idle
             .filter(|idle| idle.due_ms <= self.outbox.records.now_ms);
         let (true, Some(idle)) = (running, due) else {
-            self.hot.put(place, instance, false);
+            self.hot.put(place, instance);
             return Ok(());
         };
         record.idle = None;
         let now_ms = self.outbox.records.now_ms;
         let activity = self.activity(&mut instance)?;
-        let record = &mut instance.record;
+        let record = &mut *instance.record;
         if record.mailbox.waiting > 0 || record.is_paused || activity.is_working {
             record.heard_ms = now_ms;
         }
@@ -78,13 +78,13 @@ impl Workers {
             self.check_idle_at(record, idle.after_ms, due_ms);
         } else if let Some(unfinished) = activity.unfinished {
             let stamp = self.outbox.records.own_stamp(Some(&record.cause));
-            self.hot.put(place, instance, true);
+            self.hot.put(place, instance);
             self.cancel(address, (stamp, address.with_key(SENDER_KEY).ok()))?;
             return self.explain_cancellation(address, unfinished);
         } else {
             self.end_in_silence(&mut instance)?;
         }
-        self.hot.put(place, instance, true);
+        self.hot.put(place, instance);
         Ok(())
     }
 
@@ -112,7 +112,7 @@ impl Workers {
         if let Some(error) = &mut instance.record.error {
             error.message += &format!(" (its `idle` time ran out, and {unfinished})");
         }
-        self.hot.put(place, instance, true);
+        self.hot.put(place, instance);
         Ok(())
     }
 

@@ -26,7 +26,7 @@ impl Workers {
         };
         if instance.record.status != InstanceStatus::Running {
             if !self.outbox.keeps_state(&instance)? {
-                self.hot.put(place, instance, false);
+                self.hot.put(place, instance);
                 return self.outbox.nothing_to_kill(kill);
             }
             // Whoever watches it has heard of its end.
@@ -39,7 +39,7 @@ impl Workers {
         let given = Given::input(kill.stamp, TurnInput::Kill { from: kill.from });
         self.outbox.note_kill(&mut instance, &given)?;
         self.end_run(&mut instance, InstanceStatus::Killed, None, None)?;
-        self.hot.put(place, instance, true);
+        self.hot.put(place, instance);
         Ok(())
     }
 
@@ -79,7 +79,7 @@ impl Workers {
                 target,
             );
         }
-        self.hot.put(place, instance, false);
+        self.hot.put(place, instance);
         Ok(())
     }
 
@@ -90,7 +90,7 @@ impl Workers {
         };
         let record = &mut instance.record;
         if record.status != InstanceStatus::Running || record.run_number != run {
-            self.hot.put(place, instance, false);
+            self.hot.put(place, instance);
             return Ok(());
         }
         let stamp = self.outbox.records.own_stamp(Some(&record.cause));
@@ -103,7 +103,7 @@ impl Workers {
         let what = "the run was cancelled, and its time was over before all was undone";
         let thrown = Failure::new(vm::CANCELLED, what).into();
         self.end_run(&mut instance, InstanceStatus::Killed, None, Some(&thrown))?;
-        self.hot.put(place, instance, true);
+        self.hot.put(place, instance);
         Ok(())
     }
 
@@ -116,7 +116,7 @@ impl Workers {
         let Some((place, mut instance)) = self.take(target)? else {
             return Ok(());
         };
-        let record = &mut instance.record;
+        let record = &mut *instance.record;
         record.is_paused = false;
         record.rests_until_ms = None;
         let given = Given::input(stamp, TurnInput::Cancel { from });

@@ -24,7 +24,7 @@ impl Workers {
         mut instance: Box<Instance>,
         message: Message,
     ) -> Result<(), ShardError> {
-        let record = &mut instance.record;
+        let record = &mut *instance.record;
         if record.mailbox.waiting >= self.outbox.records.limits.turn.mailbox_messages {
             let cause = Failure::new(
                 codes::MAILBOX_FULL,
@@ -34,7 +34,7 @@ impl Workers {
                 ),
             );
             record.mailbox.offered = record.mailbox.offered.min(record.mailbox.next);
-            self.hot.put(place, instance, true);
+            self.hot.put(place, instance);
             return self.outbox.records.dead_letter(message, cause, None);
         }
         let bytes = keys::encode_record(&message);
@@ -49,7 +49,7 @@ impl Workers {
             .records
             .note_message(&message, MessageFate::Waiting);
         self.outbox.queue_wake(&mut instance);
-        self.hot.put(place, instance, true);
+        self.hot.put(place, instance);
         Ok(())
     }
 
@@ -60,9 +60,9 @@ impl Workers {
         mut instance: Box<Instance>,
         given: &Given,
     ) -> Result<(), ShardError> {
-        let record = &mut instance.record;
+        let record = &mut *instance.record;
         let Some(message) = given.as_message(&record.address) else {
-            self.hot.put(place, instance, true);
+            self.hot.put(place, instance);
             return Ok(());
         };
         let Some(number) = given.number else {
@@ -75,7 +75,7 @@ impl Workers {
             .mailbox_return(&mut instance, number, &message);
         instance.record.mailbox.offered = number + 1;
         self.outbox.queue_wake(&mut instance);
-        self.hot.put(place, instance, true);
+        self.hot.put(place, instance);
         Ok(())
     }
 
@@ -90,7 +90,7 @@ impl Workers {
         }
         self.outbox.load_run(&mut instance)?;
         if !instance.is_open() {
-            self.hot.put(place, instance, true);
+            self.hot.put(place, instance);
             return Ok(());
         }
         match self.outbox.records.mailbox_take(&mut instance)? {
@@ -102,7 +102,7 @@ impl Workers {
                 self.turn(place, instance, &given)
             }
             None => {
-                self.hot.put(place, instance, true);
+                self.hot.put(place, instance);
                 Ok(())
             }
         }
@@ -117,7 +117,7 @@ impl Records {
         number: u64,
         message: &Message,
     ) {
-        let record = &mut instance.record;
+        let record = &mut *instance.record;
         let bytes = keys::encode_record(message);
         self.store.put(&keys::mailbox(record.slot, number), bytes);
         record.mailbox.first = record.mailbox.first.min(number);
@@ -130,7 +130,7 @@ impl Records {
         &mut self,
         instance: &mut Instance,
     ) -> Result<Option<(u64, Message)>, ShardError> {
-        let record = &mut instance.record;
+        let record = &mut *instance.record;
         let mailbox = &mut record.mailbox;
         if !mailbox.has_more() {
             return Ok(None);

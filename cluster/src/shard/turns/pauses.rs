@@ -17,7 +17,7 @@ impl Workers {
             return Ok(false);
         };
         let computes = self.outbox.is_reactive(&instance);
-        self.hot.put(place, instance, false);
+        self.hot.put(place, instance);
         computes
     }
 
@@ -28,7 +28,7 @@ impl Workers {
         };
         let running = instance.record.status == InstanceStatus::Running;
         if !running || instance.record.is_paused == paused {
-            self.hot.put(place, instance, false);
+            self.hot.put(place, instance);
             return Ok(());
         }
         instance.record.is_paused = paused;
@@ -36,7 +36,7 @@ impl Workers {
         instance.record.heard_ms = self.outbox.records.now_ms;
         match paused {
             true => {
-                self.hot.put(place, instance, true);
+                self.hot.put(place, instance);
                 Ok(())
             }
             false => self.go_on(place, instance),

@@ -129,7 +129,7 @@ impl Workers {
         let cause = std::mem::replace(&mut instance.record.cause, given.stamp.clone());
         let seed = self.outbox.records.seed(instance.record.step);
         let facts = program.worker(&instance.record.worker).unwrap_or_default();
-        let before = match &instance.run {
+        let before = match &*instance.run {
             Some(run) if facts.restarts => Some(run.copy()),
             _ => None,
         };
@@ -171,13 +171,13 @@ impl Workers {
             instance.record.failures = failures;
         }
         self.outbox.records.keep_frame(&instance);
-        if let Some(run) = &mut instance.run {
+        if let Some(run) = &mut *instance.run {
             self.outbox.records.label(&instance.record, &mut **run)?;
         }
-        if let Some(run) = &instance.run {
+        if let Some(run) = &*instance.run {
             self.tell_readers(&instance, &**run, &given.stamp, given.hops)?;
         }
-        self.hot.put(place, instance, true);
+        self.hot.put(place, instance);
         Ok(())
     }
 
@@ -328,13 +328,13 @@ impl Outbox {
             return Ok(());
         }
         let program = self.program_of(instance)?;
-        let Some(snapshot) = instance.record.snapshot.take() else {
+        let Some(snapshot) = &instance.record.snapshot else {
             return Err(corrupt(&instance.record, "a running run has no snapshot"));
         };
         let run = program
-            .resume(&snapshot)
+            .resume(snapshot)
             .map_err(|reason| corrupt(&instance.record, &reason))?;
-        instance.run = Some(run);
+        instance.set_decoded(run);
         Ok(())
     }
 }

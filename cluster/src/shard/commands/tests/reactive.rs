@@ -187,7 +187,7 @@ fn a_reader_whose_shard_lost_it_costs_one_message() {
         .unwrap()
         .unwrap();
     instance.record.sources.clear();
-    bench.shard.workers.hot.put(place, instance, true);
+    bench.shard.workers.hot.put(place, instance);
     bench.kill("Alarm/a");
     assert!(
         bench
@@ -594,4 +594,24 @@ fn a_subscription_that_comes_twice_is_one() {
         bench.view("Alarm/a").unwrap().status,
         InstanceStatus::Running
     );
+}
+
+#[test]
+fn a_refused_message_leaves_the_same_state_whatever_is_cached() {
+    let hash = |cache_bytes: usize| {
+        let sender = r#"export const Sender = act(() => send(worker("Exposure", '["ann"]'), 1));"#;
+        let mut bench = bench(&[SOURCES, &[("sender.js", sender)]].concat());
+        bench.shard.keep_hot(cache_bytes);
+        read(&mut bench, "Exposure", r#"["ann"]"#);
+        bench.pass(1_000);
+        say(&mut bench, "Sender", "1");
+        assert_eq!(
+            bench.dead().last().unwrap(),
+            vm::codes::REACTIVE_MISUSED.code
+        );
+        // A second read writes the instance again, without a turn.
+        read(&mut bench, "Exposure", r#"["ann"]"#);
+        bench.shard.state_hash()
+    };
+    assert_eq!(hash(0), hash(usize::MAX));
 }

@@ -46,7 +46,7 @@ impl Workers {
         let is_called = record.status == InstanceStatus::Running
             && self.outbox.records.caller(record.slot)? == Some(call);
         if !is_called {
-            self.hot.put(place, instance, false);
+            self.hot.put(place, instance);
             self.outbox
                 .records
                 .note_message(&message, MessageFate::Late);
@@ -54,7 +54,7 @@ impl Workers {
         }
         self.outbox.records.take_caller(record.slot)?;
         record.watcher = None;
-        self.hot.put(place, instance, true);
+        self.hot.put(place, instance);
         self.cancel(&message.to, (message.stamp, message.from))
     }
 }

@@ -220,7 +220,7 @@ impl Workers {
             }
             let waits = instance.run.as_ref().is_some_and(|run| run.awaits(*call));
             let cause = instance.record.cause.clone();
-            self.hot.put(place, instance, false);
+            self.hot.put(place, instance);
             if waits {
                 self.outbox.ask_gate_again(&cause, &question)?;
             }
@@ -239,7 +239,7 @@ impl Workers {
         };
         let record = &instance.record;
         let waits = record.status == InstanceStatus::Running && record.run.0 == call.run;
-        self.hot.put(place, instance, false);
+        self.hot.put(place, instance);
         Ok(waits)
     }
 }

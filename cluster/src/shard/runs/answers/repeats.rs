@@ -63,7 +63,7 @@ impl Workers {
         }
         let run = instance.run.as_ref().filter(|_| is_running);
         let holds = run.is_some_and(|run| run.holds(call));
-        self.hot.put(place, instance, false);
+        self.hot.put(place, instance);
         Ok(holds)
     }
 }

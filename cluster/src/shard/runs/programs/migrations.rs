@@ -102,7 +102,7 @@ impl Workers {
             false => self.outbox.records.move_run(&instance, to, way)?,
         };
         let Some(moved) = moved else {
-            self.hot.put(place, instance, false);
+            self.hot.put(place, instance);
             return Ok(None);
         };
         let used = moved.instructions;
@@ -133,14 +133,14 @@ impl Workers {
         let calls = records.service_calls(instance.run.as_deref());
         let dropped = records.dropped_calls(calls, Some(&*moved.run));
         self.outbox.send_withdrawals(&instance.record, dropped)?;
-        let record = &mut instance.record;
+        let record = &mut *instance.record;
         record.step += 1;
         record.program = program;
         record.idle = None;
         record.mailbox.offered = record.mailbox.first;
         record.failures = 0;
         record.rests_until_ms = None;
-        instance.run = Some(moved.run);
+        *instance.run = Some(moved.run);
         self.watch_idle(&mut instance, &facts.unwrap_or_default());
         let done = self.perform(&mut instance, &given, moved.effects)?;
         let outcome = TurnOutcome::Waiting;
@@ -152,7 +152,7 @@ impl Workers {
             &outcome,
             Vec::new(),
         )?;
-        if let Some(run) = &mut instance.run {
+        if let Some(run) = &mut *instance.run {
             let records = &mut self.outbox.records;
             match facts.is_some_and(|facts| facts.labelled) {
                 // A run that has left its state has nothing to make other labels of: it keeps those it has.
@@ -160,11 +160,11 @@ impl Workers {
                 false => records.set_labels(&instance.record, &LabelsRecord::default())?,
             }
         }
-        if let Some(run) = &instance.run {
+        if let Some(run) = &*instance.run {
             self.tell_readers(&instance, &**run, &given.stamp, given.hops)?;
         }
         match instance.record.is_paused {
-            true => self.hot.put(place, instance, true),
+            true => self.hot.put(place, instance),
             false => self.go_on(place, instance)?,
         }
         Ok(())

@@ -93,7 +93,7 @@ impl Workers {
             Address::bare(caller.namespace().clone(), service.name.as_str()).ok()
         });
         self.outbox.send_withdrawals(&instance.record, calls)?;
-        self.hot.put(place, instance, false);
+        self.hot.put(place, instance);
         Ok(service)
     }
 }

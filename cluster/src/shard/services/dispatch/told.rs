@@ -122,11 +122,11 @@ impl Workers {
                 }
                 records.note_message(&message, MessageFate::Waiting);
                 kept.push(message);
-                self.hot.put(place, instance, true);
+                self.hot.put(place, instance);
                 return Ok(());
             }
         }
-        self.hot.put(place, instance, false);
+        self.hot.put(place, instance);
         self.outbox
             .records
             .note_message(&message, MessageFate::Late);
@@ -139,7 +139,7 @@ impl Workers {
             return Ok(());
         };
         if instance.record.status != InstanceStatus::Running {
-            self.hot.put(place, instance, false);
+            self.hot.put(place, instance);
             return Ok(());
         }
         instance.record.step += 1;
@@ -155,7 +155,7 @@ impl Workers {
         self.outbox
             .records
             .note_without_turn(&mut instance, &given, &TurnOutcome::Waiting)?;
-        self.hot.put(place, instance, true);
+        self.hot.put(place, instance);
         Ok(())
     }
 }
