@@ -42,6 +42,9 @@ pub struct InstanceView {
     pub state_names: Vec<Option<String>>,
     /// Messages that wait in the mailbox.
     pub mailbox: u64,
+    /// The runs that wait for each other, if it is one of them or waits for them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deadlock: Option<String>,
     /// The content hash of its program.
     pub program: String,
     /// The shard that holds it.
@@ -100,6 +103,9 @@ pub struct ErrorView {
     pub code: String,
     /// What happened.
     pub message: String,
+    /// What `fail` was given, or what was thrown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub value: Option<JsonText>,
     /// Where, innermost first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stack: Vec<StackFrame>,

@@ -42,5 +42,5 @@ pub use programs::{
     WaitView, WorkerView,
 };
 pub use reactive::{ReactiveEvent, ReactiveView, SourceView};
-pub use schedules::{BackfillRequest, SchedulePage, ScheduleView, ScheduledRuns};
+pub use schedules::{BackfillRequest, MissedView, SchedulePage, ScheduleView, ScheduledRuns};
 pub use services::{ServicePage, ServiceView};

@@ -3,6 +3,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::JsonText;
+
 /// One refusal: what, where, why, and what to do.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Problem {
@@ -23,6 +25,9 @@ pub struct Problem {
     /// Rendered diagnostics of a script that does not compile.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub diagnostics: Vec<String>,
+    /// What the worker gave to `fail`, if that is why it gives no reply.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub value: Option<JsonText>,
 }
 
 impl Problem {
@@ -42,6 +47,7 @@ impl Problem {
             detail: detail.into(),
             hint: None,
             diagnostics: Vec::new(),
+            value: None,
         }
     }
 

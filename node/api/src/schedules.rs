@@ -30,6 +30,22 @@ pub struct ScheduleView {
     /// `NAME/KEY` of an earlier run that works still, so that the last time started none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_out_for: Option<String>,
+    /// The latest times that started no run and were not backfilled, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub missed: Vec<MissedView>,
+}
+
+/// Consecutive times of a schedule that started no run.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct MissedView {
+    /// The first of them.
+    pub first: String,
+    /// The last of them.
+    pub last: String,
+    /// How many there were. Of one outage at most 10,000 are counted.
+    pub count: u64,
+    /// `unavailable`, `overlap` or `paused`.
+    pub reason: String,
 }
 
 /// For which times runs are started, both included, in milliseconds since 1970.

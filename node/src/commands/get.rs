@@ -25,6 +25,9 @@ pub(super) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
     }
     output::line(&format!("instance  {}/{}", view.name, view.key));
     output::line(&format!("status    {}", view.status));
+    if let Some(deadlock) = &view.deadlock {
+        output::line(&format!("deadlock  {deadlock}"));
+    }
     if let Some(at) = &view.waits_at {
         output::line(&format!("waits at  {}:{}  {}", at.file, at.line, at.text));
     }
@@ -109,6 +112,11 @@ pub(super) fn failure(error: &ErrorView) -> String {
     for frame in &error.stack {
         let place = format!("{}:{}:{}", frame.file, frame.line, frame.column);
         text.push_str(&format!("\n          at {} ({place})", frame.function));
+    }
+    // A text, or a value without a `message`, is the message already.
+    let value = error.value.as_ref().map(api::JsonText::as_str);
+    if let Some(value) = value.filter(|value| !value.starts_with('"') && *value != error.message) {
+        text.push_str(&format!("\n          value {value}"));
     }
     text
 }

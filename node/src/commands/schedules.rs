@@ -1,6 +1,6 @@
 //! `troupe schedules`: when the clock starts workers, and how operators steer that.
 
-use api::{BackfillRequest, SchedulePage, ScheduleView, ScheduledRuns};
+use api::{BackfillRequest, MissedView, SchedulePage, ScheduleView, ScheduledRuns};
 
 use crate::arguments::{
     BackfillArguments, ClientArguments, Output, ScheduleArguments, SchedulesArguments,
@@ -93,10 +93,27 @@ fn or_none(text: &Option<String>) -> String {
 
 /// What became of the last time.
 fn its_run(schedule: &ScheduleView) -> String {
-    match &schedule.left_out_for {
-        Some(works) => format!("left out: {works} still works"),
-        None => or_none(&schedule.last_status),
+    let is_last = |times: &MissedView| Some(&times.last) == schedule.last.as_ref();
+    match (&schedule.left_out_for, &schedule.last_status) {
+        (Some(works), _) => format!("left out: {works} still works"),
+        (None, None) if schedule.missed.iter().any(is_last) => "missed".to_owned(),
+        (None, status) => or_none(status),
     }
+}
+
+fn missed_note(name: &str, times: &MissedView) -> String {
+    let MissedView { first, last, .. } = times;
+    let which = match times.count {
+        1 => first.clone(),
+        count => format!("{count} times from {first} to {last}"),
+    };
+    let why = match times.reason.as_str() {
+        "unavailable" => "its shard was unavailable",
+        "overlap" => "an earlier run was still working",
+        "paused" => "the schedule was paused",
+        other => other,
+    };
+    format!("note: {name} missed {which}: {why}")
 }
 
 fn show(schedules: &[ScheduleView]) {
@@ -114,6 +131,14 @@ fn show(schedules: &[ScheduleView]) {
         ]
     });
     output::table(&["worker", "schedule", "next", "last", "its run"], rows);
+    for schedule in schedules {
+        for times in &schedule.missed {
+            eprintln!("{}", missed_note(&schedule.name, times));
+        }
+    }
+    if schedules.iter().any(|schedule| !schedule.missed.is_empty()) {
+        eprintln!("hint: `troupe schedules backfill NAME --from TIME --to TIME` starts their runs");
+    }
 }
 
 #[cfg(test)]
@@ -134,5 +159,13 @@ mod tests {
         );
         assert_eq!(its_run(&view(r#", "last_status": "failed""#)), "failed");
         assert_eq!(its_run(&view("")), "-");
+        let missed = view(
+            r#", "last": "T3", "missed": [{ "first": "T1", "last": "T3", "count": 3, "reason": "unavailable" }]"#,
+        );
+        assert_eq!(its_run(&missed), "missed");
+        assert_eq!(
+            missed_note("A", &missed.missed[0]),
+            "note: A missed 3 times from T1 to T3: its shard was unavailable"
+        );
     }
 }

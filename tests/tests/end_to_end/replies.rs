@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options, troupe};
 use tests::nats_client::NatsClient;
-use tests::wait::PATIENCE;
+use tests::wait::{PATIENCE, until};
 
 use crate::turn;
 
@@ -18,6 +18,8 @@ export const Prices = act(self => withState(() => ({ lamp: 5 }), prices => while
 export const Nothing = act(() => when(m => true, () => noop()), { key: m => "one" });
 export const Double = act((self, { complete, fail }) => waitFor(m => true, m =>
   whenState(readState(m, m => m > 0), complete(readState(m, m => 2 * m)), fail("too small"))));
+export const Order = act((self, { fail }) => waitFor(m => true, fail({ message: "sold out", item: "teapot" })));
+export const Folder = act(() => spawn(Folder, 1, { result: noop() }), { limit: { runs: 2 } });
 "#,
 );
 
@@ -81,6 +83,54 @@ fn any_node_gives_a_client_the_reply_of_a_worker() {
     assert_eq!(answer.payload, r#"{"cents":5}"#);
     let status = ("Troupe-Status".to_owned(), "200".to_owned());
     assert!(answer.headers.contains(&status), "{answer:?}");
+
+    let subject = "troupe.test.default.worker.Order";
+    client.publish_with(subject, Some("prices.asked"), &headers, "1");
+    let answer = client.next(PATIENCE).expect("the error comes on the bus");
+    let problem: Value = serde_json::from_str(&answer.payload).unwrap();
+    assert_eq!(problem["value"]["item"], "teapot", "{problem}");
+}
+
+#[test]
+fn clients_get_the_value_of_a_failure_and_the_reason_for_a_deadlock() {
+    let _turn = turn();
+    let cluster = Cluster::single(&Options::default());
+    cluster.deploy(&[SHOP]);
+    let (http, url) = (cluster.any().http(), cluster.any().url());
+    for (wait, pointer) in [
+        ("reply", "/value/item"),
+        ("turn", "/outcome/error/value/item"),
+        ("outcome", "/outcome/error/value/item"),
+    ] {
+        let path = format!("/v1/workers/Order/messages?wait={wait}");
+        let body = http.post_with(&path, &[], "1").body;
+        assert_eq!(body.pointer(pointer), Some(&json!("teapot")), "{body}");
+    }
+    let shell = |words: &str| {
+        let words: Vec<&str> = words.split(' ').chain(["--url", &url]).collect();
+        let ran = troupe(&words);
+        ran.stdout + &ran.stderr
+    };
+    for command in [
+        "call Order 1",
+        "start Order --key a --message 1 --wait outcome",
+        "result Order/a",
+        "get Order/a",
+    ] {
+        let printed = shell(command);
+        assert!(
+            printed.contains(r#""item":"teapot""#),
+            "{command}: {printed}"
+        );
+    }
+
+    shell("start Folder --key top");
+    until("get names the deadlock", PATIENCE, || {
+        let printed = shell("get Folder/top");
+        printed
+            .contains("deadlock  Folder/top waits for Folder/")
+            .then_some(())
+    });
 }
 
 #[test]

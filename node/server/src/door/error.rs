@@ -50,9 +50,9 @@ pub enum DoorError {
         /// Where to look.
         hint: String,
     },
-    /// A worker took a message and gives no reply to it.
+    /// A worker took a message and gives no reply to it: why, and the value that it failed with.
     #[error("{0}")]
-    NoReply(String),
+    NoReply(String, Option<api::JsonText>),
     /// A function of the option `query` threw an error.
     #[error("{0}")]
     QueryFailed(String),
@@ -126,7 +126,7 @@ impl DoorError {
             DoorError::Late => "E-late-answer",
             DoorError::NoValue(_) => "E-no-value",
             DoorError::QueryFailed(_) => "E-query-failed",
-            DoorError::NoReply(_) => "E-no-reply",
+            DoorError::NoReply(..) => "E-no-reply",
             DoorError::Script(_) => "E-script",
             DoorError::Recording(error) => error.code(),
             DoorError::ReplayDiffers(_) => "E-replay-differs",
@@ -144,6 +144,9 @@ impl DoorError {
         let mut problem = Problem::new(status, self.code(), title, self.to_string());
         if let DoorError::Script(diagnostics) = self {
             problem.diagnostics.clone_from(diagnostics);
+        }
+        if let DoorError::NoReply(_, value) = self {
+            problem.value.clone_from(value);
         }
         if let Some(hint) = self.hint() {
             problem = problem.with_hint(hint);
@@ -178,7 +181,7 @@ impl DoorError {
             DoorError::Late => (410, "the answer comes too late"),
             DoorError::NoValue(_) => (504, "there is no value yet"),
             DoorError::QueryFailed(_) => (422, "the worker's query failed"),
-            DoorError::NoReply(_) => (422, "the worker gives no reply"),
+            DoorError::NoReply(..) => (422, "the worker gives no reply"),
             DoorError::Script(_) => (422, "the script does not compile"),
             DoorError::Recording(_) => (422, "this cannot be recorded"),
             DoorError::ReplayDiffers(_) => (500, "history did not give the same again"),

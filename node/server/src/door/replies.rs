@@ -38,13 +38,12 @@ impl Replied {
             Replied::Never(outcome) => outcome,
         };
         let error = outcome.error;
+        let value = error.as_ref().and_then(|error| error.value.clone());
         let error = error.map(|error| format!(": [{}] {}", error.code, error.message));
         let (to, id) = (&admitted.to, admitted.receipt.message);
-        Err(DoorError::NoReply(format!(
-            "{to} gave no reply to {id}: {}{}",
-            outcome.status,
-            error.unwrap_or_default()
-        )))
+        let (status, error) = (outcome.status, error.unwrap_or_default());
+        let detail = format!("{to} gave no reply to {id}: {status}{error}");
+        Err(DoorError::NoReply(detail, value))
     }
 }
 

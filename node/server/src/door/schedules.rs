@@ -3,12 +3,13 @@
 
 use cluster::SystemState;
 use cluster::command::{Command, ScheduleOrder, ScheduleRequest};
+use cluster::record::MissedTimes;
 use futures::future::join_all;
 use transport::{Address, Namespace, ShardId};
 use vm::schedule::{Overlap, Schedule, tick_name};
-use vm::semantics::THIRD;
+use vm::semantics::{FOURTH, THIRD};
 
-use super::questions::{Instance, IsPaused, ScheduledRun};
+use super::questions::{Instance, IsPaused, Missed, ScheduledRun};
 use super::{Consistency, Delivery, Door, DoorError, Shown};
 
 /// Runs that one request starts at most.
@@ -28,6 +29,8 @@ pub struct Scheduled {
     pub last: Option<(u64, Option<Box<Shown>>)>,
     /// The earlier run that works still, so that the last time started none.
     pub left_out_for: Option<Address>,
+    /// The latest times that started no run.
+    pub missed: Vec<MissedTimes>,
 }
 
 /// Runs that an operator asked for.
@@ -183,7 +186,12 @@ impl Door {
             }
             _ => None,
         };
+        let missed = match self.follows(FOURTH) {
+            true => self.ask(home, Missed(name.clone()), FRESH).await?,
+            false => Vec::new(),
+        };
         Ok(Scheduled {
+            missed,
             left_out_for,
             next_ms: schedule.next_after(now_ms),
             name,

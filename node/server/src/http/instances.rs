@@ -59,7 +59,9 @@ async fn show(
     };
     let node = leader_name(context, shard);
     let about = door.about(&shown.view).await?;
-    Ok(Json(views::instance(&shown, about, shard, node)?))
+    let mut view = views::instance(&shown, about, shard, node)?;
+    view.deadlock = door.deadlock(&shown.view).await;
+    Ok(Json(view))
 }
 
 /// `POST /v1/workers/{name}/instances/{key}/pause`

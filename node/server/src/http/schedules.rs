@@ -1,6 +1,6 @@
 //! `/v1/schedules`: when the clock starts workers, and how operators steer that.
 
-use api::{BackfillRequest, SchedulePage, ScheduleView, ScheduledRuns};
+use api::{BackfillRequest, MissedView, SchedulePage, ScheduleView, ScheduledRuns};
 use axum::Json;
 use axum::extract::State;
 use transport::{Address, Namespace};
@@ -82,7 +82,14 @@ fn runs(started: &door::ScheduledRuns) -> Json<ScheduledRuns> {
 fn view(scheduled: &Scheduled) -> ScheduleView {
     let last = scheduled.last.as_ref();
     let run = last.and_then(|(_, run)| run.as_ref());
+    let missed = scheduled.missed.iter().map(|times| MissedView {
+        first: tick_name(times.first_ms),
+        last: tick_name(times.last_ms),
+        count: times.count,
+        reason: times.reason.as_str().to_owned(),
+    });
     ScheduleView {
+        missed: missed.collect(),
         name: scheduled.name.name().to_owned(),
         schedule: scheduled.schedule.cron(),
         paused: scheduled.is_paused,

@@ -59,6 +59,7 @@ pub fn instance(
         step: instance.step,
         state: state.iter().map(value).collect::<Result<_, _>>()?,
         mailbox: instance.mailbox,
+        deadlock: None,
         program: instance.program.to_string(),
         shard: shard.0,
         node,
@@ -190,9 +191,11 @@ pub fn failure(failure: &Failure) -> ErrorView {
         line: line.line,
         column: line.column,
     };
+    let value = failure.value.as_deref();
     ErrorView {
         code: failure.code.clone(),
         message: failure.message.clone(),
+        value: value.and_then(|json| JsonText::parse(json).ok()),
         stack: failure.stack.iter().map(frame).collect(),
     }
 }
@@ -358,6 +361,7 @@ pub fn outcome_of(fate: &MessageFate) -> Option<Outcome> {
             error: Some(ErrorView {
                 code: code.clone(),
                 message: "the message became a dead letter".to_owned(),
+                value: None,
                 stack: Vec::new(),
             }),
             ..plain("dead-letter")

@@ -139,6 +139,7 @@ pub(in crate::door) fn asked(call: &[u8]) -> Result<AskedHere, String> {
     }
     one_of! {
         Instance Instances History Output Computed Message Story Serving Program DeadLetters Sent Taken Frame
+        Missed WaitsFor
         Reply Moving Doing Counts LastUntil TakenAt
         LimitsSince ServedAt ServedBefore IsPaused Labelled LabelsOf NextTimer Keeps PostedStep
         ScheduledRun

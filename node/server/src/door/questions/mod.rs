@@ -5,6 +5,7 @@
 //! Leaves to others: which replica answers, and how fresh it has to be.
 
 pub mod asking;
+mod flow;
 
 use bytes::Bytes;
 use cluster::message::{Body, ProgramId};
@@ -21,6 +22,8 @@ use crate::door::Door;
 use crate::door::awaited::{Awaited, awaited};
 use crate::door::judge::{Moves, MovesPage};
 use crate::door::select::{Select, Selected};
+
+pub use flow::{Missed, WaitsFor};
 
 /// Something that a replica of a shard can tell.
 pub trait Question: Serialize + DeserializeOwned + Send + Sync {
