@@ -6,6 +6,7 @@
 
 pub mod asking;
 mod isolation;
+mod flow;
 
 use bytes::Bytes;
 use cluster::message::{Body, ProgramId};
@@ -23,6 +24,8 @@ use crate::door::awaited::{Awaited, awaited};
 use crate::door::judge::{Moves, MovesPage};
 use crate::door::select::{Select, Selected};
 pub use isolation::{Backlogs, QuotaUsage, StoredBytes};
+
+pub use flow::{Missed, WaitsFor};
 
 /// Something that a replica of a shard can tell.
 pub trait Question: Serialize + DeserializeOwned + Send + Sync {
