@@ -154,6 +154,10 @@ fn message(url: &Url, hop: &redirect::Hop) -> Result<Request<Full<Bytes>>, HttpE
     if !hop.headers.iter().any(|(name, _)| name == "user-agent") {
         builder = builder.header("user-agent", USER_AGENT);
     }
+    // Some servers answer 411 if a method that expects a body has no length, and hyper omits a length of zero.
+    if hop.body.is_empty() && [Method::POST, Method::PUT, Method::PATCH].contains(&hop.method) {
+        builder = builder.header("content-length", "0");
+    }
     for (name, value) in &hop.headers {
         builder = builder.header(name, value);
     }

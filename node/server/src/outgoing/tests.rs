@@ -115,6 +115,19 @@ async fn a_request_goes_out_and_its_response_comes_back() {
 }
 
 #[tokio::test]
+async fn a_post_without_a_body_has_a_length() {
+    let length = |headers: HeaderMap| async move { format!("{:?}", headers.get("content-length")) };
+    let server = serve(Router::new().fallback(length)).await;
+    for (method, length) in [("POST", "Some(\"0\")"), ("GET", "None")] {
+        let asked = HttpRequest {
+            method: method.to_owned(),
+            ..request(format!("http://{server}/"))
+        };
+        assert_eq!(text(&client(&["*"]).send(asked).await.unwrap()), length);
+    }
+}
+
+#[tokio::test]
 async fn redirects_are_followed_as_the_standard_says() {
     let server = server().await;
     let client = client(&["*"]);
