@@ -91,14 +91,9 @@ fn blocked_run(
         callees.push(caller.to_string());
     }
     let mut neighbours: Vec<Node> = callees.iter().filter_map(|text| instance(text)).collect();
-    let mailbox = |number| keys::mailbox(record.slot, number);
-    let (from, until) = (mailbox(record.mailbox.first), mailbox(record.mailbox.next));
-    for (key, bytes) in query::page(reader, &from, Some(&until), PAGE_ROWS_MAX)? {
-        let message: Message = decode(&key, &bytes)?;
-        if let (Some(call), Some(caller)) = (message.intent.asks(), message.from) {
-            owes.push(call);
-            neighbours.push(Node::Instance(caller));
-        }
+    for (call, caller) in calls_in_mailbox(reader, record)? {
+        owes.push(call);
+        neighbours.push(Node::Instance(caller));
     }
     let parent = record
         .watcher
@@ -112,6 +107,21 @@ fn blocked_run(
         owes,
         neighbours: neighbours.into_iter().map(|node| (node, None)).collect(),
     }))
+}
+
+/// The calls among the first messages of a mailbox, with their callers.
+fn calls_in_mailbox(
+    reader: &dyn StateRead,
+    record: &InstanceRecord,
+) -> Result<Vec<(vm::CallId, Address)>, QueryError> {
+    let mailbox = |number| keys::mailbox(record.slot, number);
+    let (from, until) = (mailbox(record.mailbox.first), mailbox(record.mailbox.next));
+    let mut calls = Vec::new();
+    for (key, bytes) in query::page(reader, &from, Some(&until), PAGE_ROWS_MAX)? {
+        let message: Message = decode(&key, &bytes)?;
+        calls.extend(message.intent.asks().zip(message.from));
+    }
+    Ok(calls)
 }
 
 /// The gate at which a run waits, or of which it holds a slot.
