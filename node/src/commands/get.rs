@@ -1,6 +1,6 @@
 //! `troupe get`: status and state of one instance, linearisable unless `--local`.
 
-use api::{CallView, ErrorView, InstanceView, QueriedView};
+use api::{ErrorView, InstanceView, QueriedView};
 
 use crate::arguments::{GetArguments, Output};
 use crate::client::{Client, instance, instance_path, segment};
@@ -36,7 +36,7 @@ pub(super) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
     if let Some(until_ms) = view.waits_until_ms {
         output::line(&format!("until     {}", calendar::iso(until_ms)));
     }
-    calls(&view.calls);
+    super::calls::listing::print(&view.calls);
     if view.undoes {
         output::line("undoes    what a saga did");
     }
@@ -75,42 +75,6 @@ pub(super) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
         output::line(&format!("error     {}", failure(error)));
     }
     Ok(())
-}
-
-/// Prints the open calls, those with the most failed attempts first.
-fn calls(calls: &[CallView]) {
-    const SHOWN_MAX: usize = 20;
-    let mut sorted: Vec<&CallView> = calls.iter().collect();
-    sorted.sort_by_key(|call| std::cmp::Reverse(call.attempts));
-    for call in sorted.into_iter().take(SHOWN_MAX) {
-        let mut line = format!("call      {}  {}  {}", call.id, call.service, call.status);
-        match call.attempts {
-            0 => {}
-            1 => line.push_str(", 1 failed attempt"),
-            attempts => line.push_str(&format!(", {attempts} failed attempts")),
-        }
-        if let Some(next_ms) = call.next_retry_ms {
-            line.push_str(&format!(", next retry {}", calendar::iso(next_ms)));
-        }
-        output::line(&line);
-        if let Some(error) = &call.last_error {
-            let status = error.status.map(|status| format!("{status} "));
-            let (code, status) = (&error.code, status.unwrap_or_default());
-            output::line(&format!(
-                "          last error: [{code}] {status}{}",
-                error.message
-            ));
-        }
-        if let Some(note) = &call.note {
-            output::line(&format!("          {note}"));
-        }
-    }
-    if calls.len() > SHOWN_MAX {
-        let more = calls.len() - SHOWN_MAX;
-        output::line(&format!(
-            "call      and {more} more; `--output json` shows all"
-        ));
-    }
 }
 
 /// Prints what a function of the worker says of the state.

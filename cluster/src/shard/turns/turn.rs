@@ -158,19 +158,8 @@ impl Workers {
         self.outbox
             .records
             .note_turn(&mut instance, given, seed, &done, &outcome, ran.console)?;
-        if self.outbox.records.observed {
-            let is_message = matches!(given.input, TurnInput::Message { .. });
-            self.outbox.records.actions.push(Action::Turn(TurnNews {
-                is_dead_letter: is_message && matches!(outcome, TurnOutcome::Trapped(_)),
-                instance: instance.record.address.clone(),
-                run: instance.record.run,
-                step: instance.record.step,
-                stamp: given.stamp.clone(),
-                outcome,
-                instructions: ran.instructions,
-                time_ms: self.outbox.records.now_ms,
-            }));
-        }
+        let records = &mut self.outbox.records;
+        records.announce_turn(&instance.record, given, outcome, ran.instructions);
         let failures = instance.record.failures;
         self.after_turn(&program, &mut instance, given, ran.end, before)?;
         if let Some(open) = open {
@@ -193,6 +182,29 @@ impl Workers {
 }
 
 impl Records {
+    /// Notifies those who wait for a turn, if the shard is observed.
+    fn announce_turn(
+        &mut self,
+        record: &InstanceRecord,
+        given: &Given,
+        outcome: TurnOutcome,
+        instructions: u64,
+    ) {
+        if self.observed {
+            let is_message = matches!(given.input, TurnInput::Message { .. });
+            self.actions.push(Action::Turn(TurnNews {
+                is_dead_letter: is_message && matches!(outcome, TurnOutcome::Trapped(_)),
+                instance: record.address.clone(),
+                run: record.run,
+                step: record.step,
+                stamp: given.stamp.clone(),
+                outcome,
+                instructions,
+                time_ms: self.now_ms,
+            }));
+        }
+    }
+
     /// What a message gives to a turn. Before version 2 a reply to a client failed the turn.
     pub(in crate::shard) fn given(&self, message: Message) -> Given {
         let given = Given::message(message);

@@ -4,6 +4,8 @@
 //! Before it: the handler that shows an instance. After it: the run between two turns, and the index of labels.
 //! Leaves to others: the states themselves (`questions`).
 
+mod open_calls;
+
 use std::collections::BTreeSet;
 
 use cluster::engine::script;

@@ -21,7 +21,6 @@ mod lens;
 mod listen;
 mod members;
 mod moments;
-mod open_calls;
 mod past;
 mod places;
 mod posted;

@@ -18,8 +18,8 @@ use transport::Address;
 use vm::semantics::FOURTH;
 use vm::{CallId, Data, Worker};
 
-use super::questions::{History, Requests};
-use super::{Consistency, Delivery, Door, DoorError};
+use crate::door::questions::{History, Requests};
+use crate::door::{Consistency, Delivery, Door, DoorError};
 
 /// How long `get` waits for the details of calls. The instance is shown without them if a service's shard is down.
 const DETAILS_DEADLINE: Duration = Duration::from_secs(2);

@@ -1,5 +1,7 @@
 //! `troupe calls`: retries, answers or fails an open call of a service.
 
+pub(super) mod listing;
+
 use anyhow::bail;
 use api::{FailCallRequest, InstanceView};
 
