@@ -22,19 +22,22 @@ pub(crate) enum Bug {
     ShortTimes,
     /// A follower that starts again votes at once, though its leader may rely on it for a lease.
     ForgottenPledge,
+    /// A leader sends queued requests whose calls have ended.
+    SendsWithdrawn,
     /// In the shards.
     Core(Mutant),
 }
 
 impl Bug {
     /// Each with the seed that is tried first, which showed it last time: a run takes long.
-    pub(crate) const ALL: [(Self, u64); 12] = [
+    pub(crate) const ALL: [(Self, u64); 13] = [
         (Self::SkippedFlush, 0),
         (Self::EarlyVote, 0),
         (Self::StoreDisorder, 0),
         (Self::ReusedIds, 44),
         (Self::ShortTimes, 0),
         (Self::ForgottenPledge, 1),
+        (Self::SendsWithdrawn, 0),
         (Self::Core(Mutant::SkipChannelDedup), 0),
         (Self::Core(Mutant::SkipDoorDedup), 1),
         (Self::Core(Mutant::ForgetQueue), 0),
@@ -48,6 +51,11 @@ impl Bug {
         let mut all = Self::ALL.into_iter().map(|(bug, _)| bug);
         all.find(|bug| format!("{bug:?}") == name)
             .unwrap_or(Self::None)
+    }
+
+    /// Whether the run has mailers. They would only slow down the search for other bugs.
+    pub(crate) fn has_mail(self) -> bool {
+        matches!(self, Self::None | Self::SendsWithdrawn)
     }
 
     pub(crate) fn lie(self) -> Lie {

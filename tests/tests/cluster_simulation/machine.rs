@@ -12,7 +12,7 @@ use cluster::store::memory::{FlushMode, MemoryStores};
 use cluster_raft::backup::{NewCluster, RestorePorts, restore};
 use cluster_raft::bootstrap::Discovery;
 use cluster_raft::disk::MemoryDisk;
-use cluster_raft::http::NoHttp;
+use cluster_raft::http::{HttpClient, NoHttp};
 use cluster_raft::ports::{Clock, Entropy};
 use cluster_raft::reach::Everything;
 use cluster_raft::settings::Timing;
@@ -44,6 +44,7 @@ pub(crate) struct Machine {
     pub(crate) stores: MemoryStores,
     /// Its clock beyond the world's.
     pub(crate) ahead_ms: Arc<AtomicU64>,
+    pub(crate) http: Arc<dyn HttpClient>,
     identity: MemoryDisk,
     log: MemoryDisk,
     spool: MemoryDisk,
@@ -83,6 +84,7 @@ impl Machine {
             lives: 0,
             stores: MemoryStores::new(FlushMode::OnDemand),
             ahead_ms: Arc::new(AtomicU64::new(random.below(200) as u64)),
+            http: Arc::new(NoHttp),
             identity: MemoryDisk::default(),
             log: MemoryDisk::default(),
             spool: MemoryDisk::default(),
@@ -173,7 +175,7 @@ impl Machine {
             }),
             engine: Arc::new(ScriptEngine),
             apply: ApplyTasks::new(seed(), Arc::clone(slow_ms)),
-            http: Arc::new(NoHttp),
+            http: Arc::clone(&self.http),
             reach: Arc::new(Everything),
             spans: Arc::new(NoSpans),
         }

@@ -17,6 +17,7 @@ mod disk;
 mod faults;
 mod leases;
 mod machine;
+mod mail;
 mod network;
 mod operator;
 mod program;

@@ -35,9 +35,9 @@ export const Ledger = act(() => withState(() => ({ total: 0, ids: [], chance: 0 
     })))))), { daemon: true, key: m => m.ledger });
 "#;
 
-/// The script, compiled, and the names that it serves.
-fn compiled() -> (Bytes, Vec<(String, ProgramId)>) {
-    let source = vm::Source::new("tally.js", SCRIPT);
+/// The script and `more` of it, compiled, and the names that it serves.
+fn compiled(more: &str) -> (Bytes, Vec<(String, ProgramId)>) {
+    let source = vm::Source::new("tally.js", [SCRIPT, more].concat());
     let compiled = compiler::compile(&source, &vm::BuildLimits::default());
     let program = compiled.expect("the script compiles").program;
     let id = ProgramId(program.hash().0);
@@ -47,8 +47,8 @@ fn compiled() -> (Bytes, Vec<(String, ProgramId)>) {
 }
 
 /// The commands with which the system group knows of the script: a restore takes from shards what it does not know.
-pub(crate) fn deploy_to_system() -> Vec<SystemCommand> {
-    let (program, names) = compiled();
+pub(crate) fn deploy_to_system(more: &str) -> Vec<SystemCommand> {
+    let (program, names) = compiled(more);
     vec![
         SystemCommand::InstallProgram { program },
         SystemCommand::ActivateNames(ActivateNames {
@@ -60,8 +60,8 @@ pub(crate) fn deploy_to_system() -> Vec<SystemCommand> {
 }
 
 /// The commands that bring the script into a shard.
-pub(crate) fn deploy() -> Vec<Command> {
-    let (program, names) = compiled();
+pub(crate) fn deploy(more: &str) -> Vec<Command> {
+    let (program, names) = compiled(more);
     // So few that most commands leave some of the run queue to the next one.
     let limits = ShardLimits {
         command_instructions: 100,

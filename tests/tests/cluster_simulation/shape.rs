@@ -82,6 +82,9 @@ impl Shape {
     pub(crate) fn apply(self, config: &mut Config) {
         config.founding.settings.replicas = self.replicas as u32;
         config.timing = self.timing();
+        // So few that most requests wait in the leader's queue.
+        config.driver_limits.service_calls_max = 2;
+        config.driver_limits.sends_withdrawn = self.bug == Bug::SendsWithdrawn;
         if self.bug == Bug::ReusedIds {
             // From before replicas had numbers.
             config.founding.semantics = Semantics {

@@ -21,6 +21,7 @@ use crate::disk::Lie;
 use crate::faults::Faults;
 use crate::leases::Leases;
 use crate::machine::Machine;
+use crate::mail::{self, Mail};
 use crate::network::Network;
 use crate::operator::{self, Operator};
 use crate::program;
@@ -45,6 +46,7 @@ pub(crate) struct World {
     pub(crate) shape: Shape,
     known: Known,
     leases: Leases,
+    mail: Option<Mail>,
     faults: Faults,
     operator: Operator,
     pub(crate) backups: Backups,
@@ -78,9 +80,12 @@ impl World {
         let shape = Shape::new(&mut own, bug);
         trace.say(format_args!("{shape:?}"));
         network.set_distance_ms(shape.distance_ms);
+        let mail = Mail::new(trace.clone());
         let machine = |number| {
             let made = (shape, bug.lie());
-            Machine::new(number, random(), made, network.clone(), trace.clone())
+            let mut machine = Machine::new(number, random(), made, network.clone(), trace.clone());
+            machine.http = mail.client(number);
+            machine
         };
         let machines: Vec<Machine> = (0..count).map(machine).collect();
         let mut random = || Random::new(own.bits());
@@ -98,6 +103,7 @@ impl World {
             shape,
             known: Known::default(),
             leases: Leases::default(),
+            mail: bug.has_mail().then_some(mail),
             faults,
             operator,
             backups,
@@ -128,6 +134,7 @@ impl World {
             shape,
             known: Known::default(),
             leases: Leases::default(),
+            mail: None,
             faults,
             operator: Operator::new(random(), trace.clone(), shape.replicas),
             backups: Backups::new(random(), trace.clone()),
@@ -168,6 +175,12 @@ impl World {
         self.until("every client is done", |world| {
             world.clients.iter().all(Client::is_done)
         });
+        self.until("the mailers are done", |world| {
+            world.mail.as_ref().is_none_or(Mail::is_done)
+        });
+        if let Some(mail) = self.mail.take() {
+            mail.check();
+        }
         let given_up_ms = end_ms + operator::PATIENCE.as_millis() as u64;
         self.until("the last wish is taken or given up", |world| {
             world.now_ms > given_up_ms
@@ -246,6 +259,9 @@ impl World {
                 client.step(self.now_ms, &mut self.machines, &mut self.known);
             }
         }
+        if let Some(mail) = &self.mail {
+            mail.step(self.now_ms, &self.machines);
+        }
         self.watch_leads();
     }
 
@@ -283,8 +299,10 @@ impl World {
     }
 
     fn deploy(&mut self) {
+        let has_mail = self.mail.is_some();
+        let more = if has_mail { mail::SCRIPT } else { "" };
         let known = self.ask(0, |groups| async move {
-            let commands = program::deploy_to_system();
+            let commands = program::deploy_to_system(more);
             let patience = Duration::from_secs(20);
             groups.propose_system(commands, patience).await
         });
@@ -292,7 +310,10 @@ impl World {
         assert!(known.is_ok(), "the script is known: {known:?}");
         for shard in (0..SHARDS).map(ShardId) {
             let done = self.ask(0, move |groups| async move {
-                let commands = program::deploy();
+                let mut commands = program::deploy(more);
+                if has_mail {
+                    commands.extend(Mail::starts(shard));
+                }
                 groups
                     .submit(shard, commands, Duration::from_secs(20))
                     .await
