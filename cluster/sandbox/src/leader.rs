@@ -72,7 +72,6 @@ impl<O: Outside> Sandbox<O> {
             | Action::Replied(_)
             | Action::LeftOut { .. }
             | Action::Missed { .. }
-            | Action::Expired { .. }
             | Action::Began(_) => {}
         }
     }

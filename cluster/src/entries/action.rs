@@ -69,13 +69,6 @@ pub enum Action {
         /// How many there were.
         count: u64,
     },
-    /// Log that a dead letter was removed because the `retention` of its instance is over.
-    Expired {
-        /// The worker.
-        worker: Address,
-        /// The number of the dead letter.
-        number: u64,
-    },
 }
 
 /// Parcels `first`, `first + 1`, … of the channel to `target`.

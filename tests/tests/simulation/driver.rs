@@ -44,7 +44,6 @@ impl Driver {
                 | Action::RunEnded(_)
                 | Action::LeftOut { .. }
                 | Action::Missed { .. }
-                | Action::Expired { .. }
                 | Action::Meet(_) => {}
             }
         }

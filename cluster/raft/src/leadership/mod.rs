@@ -229,9 +229,6 @@ impl Leadership {
                 Action::Missed { first, last, count } => {
                     tracing::warn!(%first, %last, count, "a schedule missed times; `troupe schedules backfill` starts their runs");
                 }
-                Action::Expired { worker, number } => {
-                    tracing::warn!(%worker, number, "a dead letter was removed at the end of its run's retention");
-                }
                 Action::Meet(other) => {
                     self.tasks
                         .spawn(incarnations::meet(Arc::clone(&self.parts), other));

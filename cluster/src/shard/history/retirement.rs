@@ -4,7 +4,7 @@
 //! Guarantees: one job removes a bounded part; of an instance that runs again only the steps of runs go
 //! that ended long enough ago; a daemon that failed stays, with its state. Leaves to others: how long that is (`retention` of the worker, or `ended_ms`).
 
-mod copies;
+mod replies;
 
 use transport::Address;
 
@@ -60,7 +60,7 @@ impl Workers {
                 break;
             }
             if is_explicit {
-                self.outbox.records.remove_copies_of_oldest_step(record)?;
+                self.outbox.records.remove_reply_of_oldest_step(record)?;
             }
             forget_step(
                 &mut *self.outbox.records.store,
@@ -75,10 +75,6 @@ impl Workers {
         }
         if room > 0 && records.retires_everything() {
             room -= records.remove_replies(record, ended_ms, room)?;
-        }
-        if room > 0 && is_explicit {
-            // What was in the mailbox when the run ended.
-            records.remove_dead_letters(&record.address, ended_ms)?;
         }
         if room == 0 {
             let instance_address = record.address.clone();

@@ -196,24 +196,35 @@ impl Workers {
         notes.append(&mut ran.remarks.unresolved);
         let records = &mut self.outbox.records;
         records.note_turn(instance, given, seed, &done, &outcome, notes)?;
-        if records.observed {
-            let is_message = matches!(given.input, TurnInput::Message { .. });
-            records.actions.push(Action::Turn(TurnNews {
-                is_dead_letter: is_message && matches!(outcome, TurnOutcome::Trapped(_)),
-                instance: instance.record.address.clone(),
-                run: instance.record.run,
-                step: instance.record.step,
-                stamp: given.stamp.clone(),
-                outcome,
-                instructions: ran.instructions,
-                time_ms: records.now_ms,
-            }));
-        }
+        records.announce_turn(&instance.record, given, outcome, ran.instructions);
         Ok(())
     }
 }
 
 impl Records {
+    /// Notifies those who wait for a turn, if the shard is observed.
+    fn announce_turn(
+        &mut self,
+        record: &InstanceRecord,
+        given: &Given,
+        outcome: TurnOutcome,
+        instructions: u64,
+    ) {
+        if self.observed {
+            let is_message = matches!(given.input, TurnInput::Message { .. });
+            self.actions.push(Action::Turn(TurnNews {
+                is_dead_letter: is_message && matches!(outcome, TurnOutcome::Trapped(_)),
+                instance: record.address.clone(),
+                run: record.run,
+                step: record.step,
+                stamp: given.stamp.clone(),
+                outcome,
+                instructions,
+                time_ms: self.now_ms,
+            }));
+        }
+    }
+
     /// What a message gives to a turn. Before version 2 a reply to a client failed the turn.
     pub(in crate::shard) fn given(&self, message: Message) -> Given {
         let given = Given::message(message);

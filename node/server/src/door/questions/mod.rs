@@ -5,8 +5,8 @@
 //! Leaves to others: which replica answers, and how fresh it has to be.
 
 pub mod asking;
-mod isolation;
 mod flow;
+mod isolation;
 
 use bytes::Bytes;
 use cluster::message::{Body, ProgramId};

@@ -35,7 +35,7 @@ fn found(bench: &Bench, text: &str) -> String {
 }
 
 #[test]
-fn nothing_of_a_run_outlives_its_retention() {
+fn only_the_dead_letters_of_a_run_outlive_its_retention() {
     for (end, runs_again) in [
         ("end", false),
         ("fail", false),
@@ -65,8 +65,12 @@ fn nothing_of_a_run_outlives_its_retention() {
         assert!(found(&bench, "secret@").contains('R'), "{end}");
         let next = runs_again.then(|| say(&mut bench, "Person/p", r#"{ "mail": "next@" }"#));
         bench.pass(1);
-        assert_eq!(found(&bench, "secret@"), "", "{end}, {runs_again}");
-        assert_eq!(bench.dead().len(), 2, "those of the other worker");
+        let dead_letters = if end == "throws" { "x" } else { "" };
+        assert_eq!(
+            found(&bench, "secret@"),
+            dead_letters,
+            "{end}, {runs_again}"
+        );
         if let Some(next) = next {
             assert!(
                 query::reply(bench.shard.store(), next.message)

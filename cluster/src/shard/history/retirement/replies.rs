@@ -1,20 +1,19 @@
-//! Data of a run that is stored apart from its instance: replies to clients, and dead letters.
+//! Replies to clients, which are stored apart from the instance that gave them.
 //!
-//! Both have limits of their own. They are removed with the run only if its worker has the option `retention`, so other
-//! workers pay nothing for the index of replies, and keep their dead letters until somebody handles them.
+//! They have limits of their own. They are removed with the run only if its worker has the option `retention`, so other
+//! workers pay nothing for the index. Dead letters are unhandled work, and stay until somebody retries or discards them.
 
-use transport::{Address, MessageId};
+use transport::MessageId;
 
-use crate::entries::action::Action;
-use crate::keys::{self, decode, number_of, step};
-use crate::record::{DeadLetter, InstanceRecord, TurnInput, TurnOutcome};
+use crate::keys::{self, decode, step};
+use crate::record::{InstanceRecord, TurnInput};
 use crate::shard::{Outbox, Records, ShardError};
 
 /// One reply in so many, chosen by its hashed id, sweeps the index of its instance.
 const SWEEP_EVERY: u64 = 64;
 
 impl Outbox {
-    /// Whether the replies and dead letters of an instance are removed with its runs.
+    /// Whether the replies of an instance are removed with its runs.
     pub(super) fn has_own_retention(
         &mut self,
         record: &InstanceRecord,
@@ -50,7 +49,7 @@ impl Outbox {
 }
 
 impl Records {
-    /// Before version 4, replies, dead letters and the output of earlier runs outlived the retention.
+    /// Before version 4, replies and the output of earlier runs outlived the retention.
     pub(super) fn retires_everything(&self) -> bool {
         self.semantics >= vm::semantics::FOURTH
     }
@@ -72,8 +71,8 @@ impl Records {
         Ok(page.len() as u64)
     }
 
-    /// Removes the dead letter of the oldest step, and its reply, which may be older than the index or the option.
-    pub(super) fn remove_copies_of_oldest_step(
+    /// Removes the reply of the oldest step, which may be older than the index or the option.
+    pub(super) fn remove_reply_of_oldest_step(
         &mut self,
         record: &InstanceRecord,
     ) -> Result<(), ShardError> {
@@ -85,54 +84,6 @@ impl Records {
         if let TurnInput::Message { from: None, .. } = oldest.input {
             self.store.delete(&keys::reply(oldest.stamp.id));
         }
-        match oldest.outcome {
-            TurnOutcome::Trapped(_) => self.remove_dead_letters(&record.address, oldest.time_ms),
-            _ => Ok(()),
-        }
-    }
-
-    /// Removes the messages to an instance that became dead letters at a time.
-    pub(super) fn remove_dead_letters(
-        &mut self,
-        to: &Address,
-        time_ms: u64,
-    ) -> Result<(), ShardError> {
-        // Their numbers are in the order of their times, with gaps.
-        let (mut low, mut high) = (self.meta.dead_letters.first, self.meta.dead_letters.next);
-        while low < high {
-            let middle = low + (high - low) / 2;
-            match self.dead_letter_from(middle)? {
-                Some((number, letter)) if letter.time_ms < time_ms => low = number + 1,
-                _ => high = middle,
-            }
-        }
-        while let Some((number, letter)) = self.dead_letter_from(low)?
-            && letter.time_ms == time_ms
-        {
-            low = number + 1;
-            if letter.message.to != *to {
-                continue;
-            }
-            self.meta.link(keys::DEAD_LETTER, &number.to_be_bytes());
-            self.store.delete(&keys::dead_letter(number));
-            if self.observed {
-                let worker = to.without_key();
-                self.actions.push(Action::Expired { worker, number });
-            }
-        }
         Ok(())
-    }
-
-    /// The first dead letter from a number on.
-    fn dead_letter_from(&self, number: u64) -> Result<Option<(u64, DeadLetter)>, ShardError> {
-        let until = keys::dead_letter(u64::MAX);
-        let Some((key, bytes)) = self
-            .store
-            .scan(&keys::dead_letter(number), Some(&until), 1)?
-            .pop()
-        else {
-            return Ok(None);
-        };
-        Ok(Some((number_of(&key)?, decode(&key, &bytes)?)))
     }
 }
