@@ -11,8 +11,8 @@ use bytes::Bytes;
 use transport::{Address, RunId};
 use vm::limits::Limits;
 
-use crate::engine::{Context, Effect, End, Engine, Input, Program, Ran, Run};
-use crate::message::ProgramId;
+use crate::engine::{Context, Effect, End, Engine, Input, Program, Ran, Run, Target};
+use crate::message::{Body, ProgramId};
 use crate::record::{FrameRecord, HistoryRecord, KeptState, TurnInput, TurnOutcome};
 use crate::shard::effects_hash;
 
@@ -51,9 +51,13 @@ pub struct Replay<'a> {
     is_changed: bool,
     /// The timers that the run has set since the replay began, with when they are due.
     timers: BTreeMap<u64, u64>,
+    subscriptions: Subscriptions,
     turns: u64,
     first_difference: Option<u64>,
 }
+
+/// Open subscriptions by their number within the run, each with its source and what of it is read.
+pub type Subscriptions = BTreeMap<u64, (Target, Body)>;
 
 /// What came of a replay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,6 +82,7 @@ impl<'a> Replay<'a> {
             restarts: false,
             is_changed: false,
             timers: BTreeMap::new(),
+            subscriptions: BTreeMap::new(),
             turns: 0,
             first_difference: None,
         }
@@ -142,6 +147,12 @@ impl<'a> Replay<'a> {
         &self.timers
     }
 
+    /// The subscriptions that the run has opened since the replay began, and not closed.
+    #[must_use]
+    pub fn subscriptions(&self) -> &Subscriptions {
+        &self.subscriptions
+    }
+
     /// Runs one recorded step. Steps before the first start that is still kept are passed over:
     /// what the run held then is not known.
     ///
@@ -182,6 +193,7 @@ impl<'a> Replay<'a> {
         let (ran, same) = repeat(run, input, record, limits.unwrap_or(&self.limits));
         self.turns += 1;
         note_timers(&mut self.timers, &record.input, &ran.effects);
+        note_subscriptions(&mut self.subscriptions, &record.input, &ran.effects);
         if !same && self.first_difference.is_none() {
             self.first_difference = Some(step);
         }
@@ -251,6 +263,21 @@ fn note_timers(timers: &mut BTreeMap<u64, u64>, input: &TurnInput, effects: &[Ef
         match effect {
             Effect::SetTimer { timer, at_ms } => drop(timers.insert(*timer, *at_ms)),
             Effect::CancelTimer { timer } => drop(timers.remove(timer)),
+            _ => {}
+        }
+    }
+}
+
+fn note_subscriptions(open: &mut Subscriptions, input: &TurnInput, effects: &[Effect]) {
+    if matches!(input, TurnInput::Start { .. } | TurnInput::Restart { .. }) {
+        open.clear();
+    }
+    for effect in effects {
+        match effect {
+            Effect::Subscribe { watch, to, request } => {
+                open.insert(*watch, (to.clone(), request.clone()));
+            }
+            Effect::Unsubscribe { watch } => drop(open.remove(watch)),
             _ => {}
         }
     }

@@ -21,6 +21,9 @@ impl Authority {
     /// # Errors
     /// It cannot be read, or has no certificate.
     pub fn read(path: &str) -> Result<Authority, String> {
+        if path.is_empty() {
+            return Err(format!("it is empty: name a file, or unset {VARIABLE}"));
+        }
         let path = in_home(Path::new(path)).map_err(|error| error.to_string())?;
         let pem = text_file::read_pem(&path).map_err(|error| error.to_string())?;
         let items = parse_pem(&pem).filter_map(Result::ok);

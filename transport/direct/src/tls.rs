@@ -8,11 +8,13 @@ mod files;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 
+use futures::FutureExt;
+use futures::future::{BoxFuture, MaybeDone, maybe_done};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
+use tokio::sync::watch;
 use tokio_rustls::rustls::pki_types::ServerName;
 
 use crate::connection::Halves;
@@ -65,7 +67,7 @@ impl Tls {
                 let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
                 let mut stream = current.connector.connect(name, stream).await?;
                 handshake::greet(&mut stream, token, lane).await?;
-                Ok(encrypted(stream, current.is_revoked))
+                Ok(encrypted(stream, current.is_revoked.subscribe()))
             }
         }
     }
@@ -86,7 +88,7 @@ impl Tls {
                 let current = certificates.current();
                 let mut stream = current.acceptor.accept(stream).await?;
                 let lane = handshake::admit(&mut stream, token).await?;
-                Ok((lane, encrypted(stream, current.is_revoked)))
+                Ok((lane, encrypted(stream, current.is_revoked.subscribe())))
             }
         }
     }
@@ -96,7 +98,7 @@ impl Tls {
 /// verify each other against the remaining authorities.
 struct Revocable<R> {
     reader: R,
-    is_revoked: Arc<AtomicBool>,
+    revoked: MaybeDone<BoxFuture<'static, ()>>,
 }
 
 impl<R: AsyncRead + Unpin> AsyncRead for Revocable<R> {
@@ -105,7 +107,7 @@ impl<R: AsyncRead + Unpin> AsyncRead for Revocable<R> {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        if self.is_revoked.load(Ordering::Relaxed) {
+        if self.revoked.poll_unpin(context).is_ready() {
             return Poll::Ready(Err(io::Error::other("a certificate authority was removed")));
         }
         Pin::new(&mut self.reader).poll_read(context, buffer)
@@ -114,10 +116,12 @@ impl<R: AsyncRead + Unpin> AsyncRead for Revocable<R> {
 
 fn encrypted(
     stream: impl AsyncRead + AsyncWrite + Send + 'static,
-    is_revoked: Arc<AtomicBool>,
+    mut is_revoked: watch::Receiver<bool>,
 ) -> Halves {
     let (reader, writer) = tokio::io::split(stream);
-    halves(Revocable { reader, is_revoked }, writer)
+    let revoked = async move { drop(is_revoked.wait_for(|is_revoked| *is_revoked).await) };
+    let revoked = maybe_done(revoked.boxed());
+    halves(Revocable { reader, revoked }, writer)
 }
 
 fn plain(stream: TcpStream) -> Halves {

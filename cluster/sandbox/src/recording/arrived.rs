@@ -194,5 +194,6 @@ fn comes(step: Step) -> Later {
         step,
         was_sent: false,
         instead: Instead::Same,
+        is_idle_end: false,
     }
 }

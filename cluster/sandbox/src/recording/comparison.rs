@@ -70,10 +70,7 @@ pub(super) fn diverging(then: &Played, now: &Played) -> BTreeSet<String> {
 fn ends_alike(then: &Standing, now: &Standing) -> bool {
     match then.status {
         Status::Waiting => now.status == Status::Waiting && then.states == now.states,
-        // History does not distinguish the ways in which a run is ended from outside.
-        Status::Killed | Status::Cancelled => now.status != Status::Waiting,
-        Status::Completed => now.status == Status::Completed && then.result == now.result,
-        Status::Failed => now.status != Status::Waiting && now.status != Status::Completed,
+        ended => now.status == ended && then.result == now.result,
     }
 }
 

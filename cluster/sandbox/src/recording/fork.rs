@@ -20,6 +20,7 @@ use super::comparison::diverging;
 use super::engine::{Begun, Runs};
 use super::standing::{Emitted, Played, Standing, emitted, states};
 use super::{Anew, Call, Input, Outcome, Recording, RecordingError, Said, Step};
+use crate::event::data;
 use crate::{Event, Status};
 
 /// An instance at the moment, and what became of it.
@@ -50,6 +51,17 @@ pub struct Subscription {
     pub request: Data,
 }
 
+impl From<(u64, (Target, Body))> for Subscription {
+    fn from((watch, (to, request)): (u64, (Target, Body))) -> Subscription {
+        let Target { name, key } = to;
+        Subscription {
+            watch,
+            to: vm::Address { name, key },
+            request: data(&request),
+        }
+    }
+}
+
 /// An input after the moment.
 #[derive(Clone)]
 pub struct Later {
@@ -59,6 +71,8 @@ pub struct Later {
     pub was_sent: bool,
     /// What comes in its place.
     pub instead: Instead,
+    /// Whether it is the end of an idle run. A recording does not tell that from a kill.
+    pub is_idle_end: bool,
 }
 
 /// What comes in the place of a later input.
@@ -168,6 +182,18 @@ impl Forking {
             instances: anew.standing()?,
             emitted: anew.events().iter().filter_map(emitted).collect(),
         };
+        for stood in &self.stood {
+            let has_history = stood.worker.is_some() || !stood.later.is_empty();
+            let end = anew
+                .sandbox
+                .end_of(&stood.program, &address(&stood.instance)?)?;
+            // It had ended before the moment, and has run in neither case.
+            if !has_history && end.is_none() {
+                for side in [&mut forked.then, &mut forked.now] {
+                    side.instances.retain(|one| one.instance != stood.instance);
+                }
+            }
+        }
         let mut known = anew.runs.instances.clone();
         known.extend(self.outside.iter().cloned());
         for event in anew.events() {
@@ -221,28 +247,33 @@ impl Forking {
             if let Some(worker) = &stood.worker {
                 again.stand(&stood.instance, &stood.program, worker.clone());
             }
-            let mut result = Data::Undefined;
+            let (mut status, mut result) = (Status::Waiting, Data::Undefined);
             for later in &stood.later {
                 let mut step = later.step.clone();
                 let done = again.step(&step)?;
-                if let Outcome::Completed(said) = &done.outcome {
-                    result = said.data().map_err(RecordingError::Unreadable)?;
-                }
+                (status, result) = match &done.outcome {
+                    Outcome::Completed(said) => (
+                        Status::Completed,
+                        said.data().map_err(RecordingError::Unreadable)?,
+                    ),
+                    Outcome::Failed { code, .. } if code == vm::CANCELLED => {
+                        (Status::Cancelled, Data::Undefined)
+                    }
+                    _ if later.is_idle_end => (Status::Completed, Data::Undefined),
+                    _ => (again.status(&stood.instance), Data::Undefined),
+                };
                 (step.outcome, step.sent) = (done.outcome, done.sent);
                 steps.push(step);
             }
             let found = again.worker(&stood.instance);
-            let status = again.status(&stood.instance);
             forked.then.instances.push(Standing {
                 instance: stood.instance.clone(),
                 status,
-                result: if status == Status::Completed {
-                    result
-                } else {
-                    Data::Undefined
-                },
+                result,
                 error: None,
+                // A shard keeps no state of a cancelled run.
                 states: found
+                    .filter(|_| status != Status::Cancelled)
                     .map(|(worker, program)| states(worker, program))
                     .unwrap_or_default(),
             });
@@ -348,10 +379,13 @@ impl Forking {
         stood: &'a Stood,
         is_played: &'a dyn Fn(&str) -> bool,
     ) -> impl Iterator<Item = Step> + 'a {
+        let awaited: BTreeSet<CallId> = stood.worker.iter().flat_map(Worker::calls).collect();
         let asked = stood.worker.as_ref();
         let asked = asked.map(|worker| (worker.identity().run, worker.counts().calls));
+        // The number of a call that can time out or be refused carries flags, so it cannot be compared with the count.
         let had_asked = move |call: CallId| {
-            asked.is_some_and(|(run, calls)| call.run == run && call.number < calls)
+            awaited.contains(&call)
+                || asked.is_some_and(|(run, calls)| call.run == run && call.number < calls)
         };
         // Calls that are in flight at the moment get the overriding answer too.
         let pending = stood.worker.iter().flat_map(Worker::requests);
@@ -378,12 +412,15 @@ impl Forking {
                 Input::Message { .. } | Input::Told { .. } => {
                     later.was_sent || is_outside && self.is_live
                 }
-                Input::End | Input::Cancel => self.is_live,
+                // The sandbox has an idle timer of its own.
+                Input::End | Input::Cancel => self.is_live && !later.is_idle_end,
                 Input::Start { .. } | Input::Restart { .. } | Input::Timer { .. } => false,
             }
         };
         let recorded = stood.later.iter().filter(comes).filter_map(Later::comes);
-        answers.into_iter().chain(recorded)
+        answers
+            .into_iter()
+            .chain(recorded.map(|step| without_limiter(stood, step)))
     }
 
     fn runs(&self, recording: &Recording) -> Runs {
@@ -424,6 +461,19 @@ impl Forking {
             id: MessageId([0; 16]),
         }
     }
+}
+
+/// Removes the sender from the permit that a run under a `limit` waits for. The shard of the sandbox knows the run by another
+/// id, and would return the permit to its limiter.
+fn without_limiter(stood: &Stood, mut step: Step) -> Step {
+    let worker = stood.worker.as_ref();
+    if let Some(worker) = worker.filter(|worker| worker.waits_for_place(&stood.program))
+        && let Input::Reply { from, call, .. } = &mut step.input
+        && worker.calls().any(|awaited| awaited == call.0)
+    {
+        *from = None;
+    }
+    step
 }
 
 /// The timers and subscriptions of an instance, as its first turn here asks for them.

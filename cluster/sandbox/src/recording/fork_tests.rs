@@ -16,7 +16,7 @@ export const Job = act(() => withState(() => [], seen => {
   const note = m => modifyState(seen, computeState([m], m => s => [...s, m]));
   return sequence([
     waitFor(m => true),
-    call(Encoder, {}, note, { progress: note }),
+    call(Encoder, {}, note, { progress: note, otherwise: noop() }),
     whileLoop(() => waitFor(m => true, note)),
   ]);
 }));";
@@ -38,6 +38,7 @@ fn forking(step: usize) -> Forking {
     let program = Arc::new(compiled.unwrap().program);
     let job = Address::parse(Namespace::default(), "Job/1").unwrap();
     let mut sandbox = Sandbox::empty(Settings::default(), Encoder::default()).unwrap();
+    sandbox.deploy(&program, &[]).unwrap();
     sandbox.start(&program, &job, Data::Undefined).unwrap();
     let message = |text: &str| Given {
         to: job.clone(),
@@ -69,6 +70,7 @@ fn forking(step: usize) -> Forking {
         step,
         was_sent: false,
         instead: Instead::Same,
+        is_idle_end: false,
     });
     let programs = |_: &Step, _: &str| Some(Arc::clone(&program));
     let mut again = Again::new(&programs);

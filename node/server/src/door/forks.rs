@@ -11,10 +11,10 @@ use std::time::Duration;
 use cluster::engine::script;
 use cluster::message::ProgramId;
 use cluster::query::Until;
-use cluster::record::{HistoryRecord, MessageFate};
+use cluster::record::{HistoryRecord, MessageFate, TurnInput};
 use cluster::shard::MADE_KEY_PREFIX;
 use sandbox::recording::{
-    self, Forked, Forking, Input, Instead, Later, RecordingError, Said, Stood,
+    self, Forked, Forking, Input, Instead, Later, RecordingError, Said, Stood, Subscription,
 };
 use transport::{Address, HybridTime, MessageId, Stamp};
 use vm::worker::Phase;
@@ -362,8 +362,11 @@ impl Door {
             program,
             worker: worker.filter(|worker| worker.phase() == Phase::Waiting),
             timers: ran.timers.into_iter().collect(),
-            // Its sources are not in the fork.
-            sources: Vec::new(),
+            sources: ran
+                .subscriptions
+                .into_iter()
+                .map(Subscription::from)
+                .collect(),
         }))
     }
 
@@ -408,6 +411,7 @@ impl Door {
                 later.push(Later {
                     was_sent: self.was_sent(stamp, cut).await?,
                     instead: Instead::Same,
+                    is_idle_end: matches!(record.input, TurnInput::Idle),
                     step,
                 });
             }

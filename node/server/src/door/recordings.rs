@@ -10,6 +10,7 @@ use bytes::Bytes;
 use cluster::engine::script;
 use cluster::message::ProgramId;
 use cluster::record::{HistoryRecord, MessageFate, TurnInput};
+use cluster::replay::Subscriptions;
 use sandbox::recording::{self, Again, Recording, RecordingError, Step};
 use transport::{Address, HybridTime, MessageId, ShardId};
 use vm::Program;
@@ -70,6 +71,8 @@ pub(super) struct Ran {
     pub(super) program: Option<ProgramId>,
     /// Its timers, with when they are due: those that were set since the replay began.
     pub(super) timers: BTreeMap<u64, u64>,
+    /// Its open subscriptions, likewise.
+    pub(super) subscriptions: Subscriptions,
 }
 
 impl Door {
@@ -326,6 +329,7 @@ impl Door {
             before: None,
             program: None,
             timers: BTreeMap::new(),
+            subscriptions: Subscriptions::new(),
         };
         let before = ran.part.first.saturating_sub(1);
         if from_frame && let Some((step, frame)) = self.frame(shard, &of, before).await? {
@@ -352,6 +356,7 @@ impl Door {
                     if number + 1 == first {
                         let run = replay.snapshot();
                         ran.timers.clone_from(replay.timers());
+                        ran.subscriptions.clone_from(replay.subscriptions());
                         ran.before = run.map(|run| (number, record, run));
                     } else if (first..=last).contains(&number) {
                         ran.steps.push((number, record));

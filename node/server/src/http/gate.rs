@@ -7,9 +7,11 @@ mod caller;
 mod session;
 
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use api::{Problem, WhoView};
 use axum::Json;
+use axum::body::{Body, to_bytes};
 use axum::extract::{FromRequestParts, RawPathParams, Request};
 use axum::http::{HeaderValue, Method, header};
 use axum::middleware::Next;
@@ -21,6 +23,10 @@ use crate::door::DoorError;
 pub(super) use caller::Caller;
 use caller::{Credential, Known, refusal};
 use session::{Session, guard_body};
+
+/// How much of a refused request's body is read, and for how long, to keep its connection open.
+const DISCARD_BYTES_MAX: usize = 64 * 1024;
+const DISCARD_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Answers a request for which its client has the right. Without rules everybody has every right.
 pub(super) async fn check(need: Need, request: Request, next: Next) -> Response {
@@ -47,7 +53,7 @@ pub(super) async fn check(need: Need, request: Request, next: Next) -> Response 
     if let Some(problem) = refusal(client.as_ref(), &wanted) {
         let who = client.as_ref().map_or("?", |client| &client.name);
         tracing::warn!(target: "audit", who, method = %parts.method, path = parts.uri.path(), code = problem.code, "audit: refused");
-        return refused(&problem);
+        return discard_body(body, refused(&problem)).await;
     }
     let most = wanted
         .is_of_namespace()
@@ -55,7 +61,7 @@ pub(super) async fn check(need: Need, request: Request, next: Next) -> Response 
         .flatten();
     let counted = most.map(|most| access.under_way.begin(wanted.namespace, most));
     if let Some(None) = counted {
-        return busy(wanted.namespace);
+        return discard_body(body, busy(wanted.namespace)).await;
     }
     let Some(client) = client else {
         return next.run(Request::from_parts(parts, body)).await;
@@ -116,6 +122,17 @@ pub(super) async fn who(caller: Caller) -> Json<WhoView> {
             may: vec!["admin".to_owned()],
         },
     })
+}
+
+/// Reads the body of a refused request. An unread body closes the connection, which would fail the client's next request
+/// unless the response announces it.
+async fn discard_body(body: Body, mut response: Response) -> Response {
+    let read = tokio::time::timeout(DISCARD_TIMEOUT, to_bytes(body, DISCARD_BYTES_MAX)).await;
+    if !matches!(read, Ok(Ok(_))) {
+        let close = HeaderValue::from_static("close");
+        response.headers_mut().insert(header::CONNECTION, close);
+    }
+    response
 }
 
 fn busy(namespace: &str) -> Response {

@@ -127,3 +127,50 @@ export const Asks = act(() => waitFor(m => true, m => call(Nobody, m)));";
         "{answered:#}"
     );
 }
+
+#[test]
+fn subscriptions_limits_and_cancels_are_reproduced_and_a_restart_is_reported() {
+    let _turn = turn();
+    let cluster = Cluster::single(&Options::default());
+    let script = "
+export const Stock = act(() => withState(() => 0, n => whileLoop(() => waitFor(m => true, () => modifyState(n, x => x + 1))), { as: 'n' }), { daemon: true });
+export const Order = act(() => withState(() => 0, seen => sequence([
+  waitForValue(stateOf(worker('Stock', 'default'), 'n'), n => n >= 1, () => modifyState(seen, x => 1)),
+  waitFor(m => m.never),
+])), { limit: { runs: 1 } });";
+    cluster.deploy(&[("stock.js", script)]);
+    let node = cluster.any().http();
+    let order = "/v1/workers/Order/instances/1";
+    node.post(
+        "/v1/workers/Order/instances?wait=turn",
+        &json!({ "key": "1" }),
+    )
+    .expect(200);
+    until("the first value", PATIENCE, || {
+        (node.get(order).body["step"] == 3).then_some(())
+    });
+    node.post("/v1/workers/Stock/messages?wait=turn", &json!({}))
+        .expect(200);
+    until("the second value", PATIENCE, || {
+        (node.get(order).body["state"][0] == 1).then_some(())
+    });
+    node.delete(&format!("{order}?undo=true&wait=outcome"))
+        .expect(200);
+    for step in 1..=4 {
+        let request = json!({ "at": step.to_string(), "for_ms": 60_000, "live": true });
+        let forked = fork(&cluster, "Order/1", &request);
+        assert_eq!(forked["warnings"], Value::Null, "step {step}: {forked:#}");
+        for one in forked["instances"].as_array().unwrap() {
+            assert_eq!(one["status"], one["status_then"], "step {step}: {forked:#}");
+        }
+    }
+    node.post(&format!("{order}/restart"), &json!({}))
+        .expect(200);
+    let forked = fork(&cluster, "Order/1", &json!({ "at": "4", "for_ms": 60_000 }));
+    assert!(
+        forked["warnings"]
+            .to_string()
+            .contains("differs from the history of Order/1"),
+        "{forked:#}"
+    );
+}

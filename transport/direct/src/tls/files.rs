@@ -3,10 +3,10 @@
 //! Files that are unreadable or do not fit each other are ignored, and the previous ones stay in use.
 
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use tokio::sync::watch;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -43,7 +43,7 @@ pub(super) struct Current {
     pub(super) acceptor: TlsAcceptor,
     pub(super) connector: TlsConnector,
     /// Set when one of the authorities is removed.
-    pub(super) is_revoked: Arc<AtomicBool>,
+    pub(super) is_revoked: watch::Sender<bool>,
     content: Arc<Content>,
 }
 
@@ -84,9 +84,10 @@ impl Certificates {
         }
         let mut new = configure(content)?;
         let mut trusted = old.content.authorities.iter();
-        match trusted.all(|authority| new.content.authorities.contains(authority)) {
-            true => new.is_revoked = old.is_revoked,
-            false => old.is_revoked.store(true, Ordering::Relaxed),
+        if trusted.all(|authority| new.content.authorities.contains(authority)) {
+            new.is_revoked = old.is_revoked;
+        } else {
+            old.is_revoked.send_replace(true);
         }
         *self.lock() = new;
         tracing::info!("direct connections use the changed certificates");
@@ -152,7 +153,7 @@ fn configure(content: Content) -> Result<Current, String> {
     Ok(Current {
         acceptor: TlsAcceptor::from(Arc::new(server)),
         connector: TlsConnector::from(Arc::new(client)),
-        is_revoked: Arc::default(),
+        is_revoked: watch::Sender::new(false),
         content: Arc::new(content),
     })
 }
