@@ -154,6 +154,14 @@ fn a_client_of_the_bus_sends_to_workers_and_follows_their_output() {
     let refused = answer(client.request("troupe.test.default.worker.Counter.a", "{ no", PATIENCE));
     assert_eq!(refused["code"], "E-bad-body");
 
+    // The node would send its response to another instance, with its own rights. The sum below shows that nothing is added.
+    let other = Some("troupe.test.default.worker.Counter.b");
+    client.publish("troupe.test.default.worker.Counter.a", other, &add);
+    until("the request to be refused", PATIENCE, || {
+        let log = cluster.any().output();
+        log.contains("reply subject").then_some(())
+    });
+
     client.subscribe("troupe.test.default.outbox.Counter.a", None);
     let said = answer(client.request(
         "troupe.test.default.worker.Counter.a",
