@@ -78,6 +78,7 @@ pub(crate) const LANES: [u8; 2] = [ISOLATION, 1];
 pub(crate) const LANE_JOBS: [u8; 2] = [ISOLATION, 2];
 pub(crate) const CONTROLS: [u8; 2] = [ISOLATION, 3];
 pub(crate) const QUOTAS: [u8; 2] = [ISOLATION, 4];
+pub(crate) const POOL: [u8; 2] = [ISOLATION, 5];
 
 pub(crate) const SYSTEM_MEMBER: u8 = b'A';
 pub(crate) const SYSTEM_SHARD: u8 = b'B';

@@ -166,6 +166,10 @@ pub(crate) struct Records {
     pub(crate) share: Option<u64>,
     /// The budget of the command, if it is a slice of background work.
     pub(crate) slice: Option<u64>,
+    /// The last millisecond of shard time with deliveries or timers, and how much of a share they have spent.
+    pub(crate) pool: (u64, u64),
+    /// Instructions that each job of the command is charged beyond `delivery_instructions`.
+    pub(crate) surcharge: u64,
     pub(crate) quotas: Table<Namespace, QuotaRecord>,
     pub(crate) actions: Vec<Action>,
     /// What the command tells calls that get no reply.
@@ -226,6 +230,11 @@ impl Records {
             spent: 0,
             share: query::share(&*store)?,
             slice: None,
+            pool: match store.get(&keys::POOL)? {
+                Some(bytes) => decode(&keys::POOL, &bytes)?,
+                None => (0, 0),
+            },
+            surcharge: 0,
             quotas: Table::load(&*store, keys::QUOTAS)?,
             actions: Vec::new(),
             refusals: Vec::new(),
@@ -403,7 +412,7 @@ impl Shard {
             hasher.update(&keys::encode_record(&records.semantics));
         }
         if let Some(share) = records.share {
-            hasher.update(&keys::encode_record(&share));
+            hasher.update(&keys::encode_record(&(share, records.pool)));
         }
         outbox.lanes.hash(&mut hasher);
         outbox.controls.hash(&mut hasher);

@@ -37,6 +37,8 @@ pub struct Usage {
     pub record: Option<QuotaRecord>,
     /// Its running instances.
     pub instances: u64,
+    /// Whether a worker that is not paused has deferred jobs.
+    pub has_backlog: bool,
 }
 
 /// Where [`stored_bytes`] continues.
@@ -129,7 +131,12 @@ pub fn usage(reader: &dyn StateRead, namespace: &Namespace) -> Result<Usage, Que
         .get(&key)?
         .map(|bytes| decode::<(Namespace, QuotaRecord)>(&key, &bytes));
     let names = values::<(Address, Census)>(reader, &keys::censuses_of(namespace))?;
+    let has_backlog = backlogs(reader)?.iter().any(|(name, backlog)| {
+        let is_waiting = backlog.lane.as_ref().is_some_and(|lane| lane.is_worker);
+        name.namespace() == namespace && is_waiting && !backlog.is_paused
+    });
     Ok(Usage {
+        has_backlog,
         record: row.transpose()?.map(|(_, record)| record),
         instances: names.iter().map(|(_, census)| census.running()).sum(),
     })

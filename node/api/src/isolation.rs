@@ -56,6 +56,8 @@ pub struct BacklogView {
     pub name: String,
     /// Messages, starts and timers that wait for their turn.
     pub queued: u64,
+    /// Those of them that were queued before a kill or cancel of all instances, and are being discarded.
+    pub discarding: u64,
     /// Messages in the mailboxes of its instances.
     pub mailbox: u64,
     /// For how long its oldest queue has not been empty, in milliseconds.

@@ -25,7 +25,7 @@ pub(crate) fn apply(shard: &mut Shard, deliver: &Deliver) -> Result<Outcome, Sha
         );
         return Ok(Outcome::Refused(Refusal::new(codes::MALFORMED, what)));
     }
-    shard.workers.run_queue()?;
+    shard.workers.run_queue_pooled()?;
     let source = (deliver.source, deliver.source_incarnation);
     let next = shard.workers.outbox.channels.expects(source);
     Ok(match shard.last_cut {

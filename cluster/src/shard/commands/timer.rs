@@ -17,6 +17,6 @@ pub(crate) fn apply(workers: &mut Workers) -> Result<Outcome, ShardError> {
     for timer in due {
         workers.timer_job(timer)?;
     }
-    workers.run_queue()?;
+    workers.run_queue_pooled()?;
     Ok(Outcome::Done)
 }

@@ -10,6 +10,7 @@
 use transport::Address;
 use vm::Intent;
 
+use crate::keys;
 use crate::message::{Message, Parcel};
 use crate::record::LaneRecord;
 use crate::shard::state::lanes::Lane;
@@ -22,6 +23,10 @@ const LONG_TURN_SHARES: u64 = 5;
 
 /// Instructions that a client's message spends on the lane that it joins: a few light turns.
 const CATCH_UP_INSTRUCTIONS: u64 = 2_000;
+
+/// A job that was not caused within its own command finds a cold instance, and costs about as much as this many
+/// instructions more. One share then buys a hundred of them.
+const POOLED_SURCHARGE: u64 = 800;
 
 /// Instructions of a slice that buy one row of a paged walk over instances.
 const ROW_INSTRUCTIONS: u64 = 1_000;
@@ -107,6 +112,28 @@ impl Workers {
         self.run_queue_until(self.outbox.records.budget())
     }
 
+    /// Runs the run queue after a batch of deliveries or timers. An entry can hold a batch from every other shard, so
+    /// these commands draw on one share for each millisecond of shard time. Unlike a share for each entry, that does
+    /// not depend on batching.
+    pub(crate) fn run_queue_pooled(&mut self) -> Result<(), ShardError> {
+        let records = &mut self.outbox.records;
+        if records.share.is_none() {
+            return self.run_queue();
+        }
+        if records.pool.0 == records.now_ms {
+            records.spent = records.spent.saturating_add(records.pool.1);
+        }
+        records.surcharge = POOLED_SURCHARGE;
+        self.run_queue()?;
+        let records = &mut self.outbox.records;
+        records.surcharge = 0;
+        records.pool = (records.now_ms, records.spent);
+        records
+            .store
+            .put(&keys::POOL, keys::encode_record(&records.pool));
+        Ok(())
+    }
+
     fn run_queue_until(&mut self, spent_max: u64) -> Result<(), ShardError> {
         loop {
             let outbox = &mut self.outbox;
@@ -166,8 +193,13 @@ impl Workers {
 
     fn execute(&mut self, job: Job) -> Result<(), ShardError> {
         let records = &mut self.outbox.records;
+        let charge = records
+            .limits
+            .delivery_instructions
+            .max(1)
+            .saturating_add(records.surcharge);
+        records.spent = records.spent.saturating_add(charge);
         let (before, target) = (records.spent, job.target().cloned());
-        records.spent = before.saturating_add(records.limits.delivery_instructions.max(1));
         if let Some(job) = self.screen(job)? {
             self.run_job(job)?;
         }

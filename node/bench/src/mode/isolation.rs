@@ -18,6 +18,7 @@ use crate::progress;
 use crate::report::{Figure, Row};
 use crate::rounds::{check, measure, prepare, round, round_beside};
 use crate::servers::Servers;
+use crate::traffic::Client;
 use crate::work::adds::Adds;
 use crate::work::savers::Savers;
 use crate::work::{Script, Work};
@@ -30,7 +31,7 @@ const CLIENTS: u32 = 64;
 const COUNTERS: u64 = 1_000;
 const RUNAWAY: Script = ("runaway.js", include_str!("../workers/runaway.js"));
 /// How long the queued work of a killed worker may take to be discarded.
-const DRAINED_WITHIN: Duration = Duration::from_secs(120);
+const BACKLOG_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Measures the same adds in each situation.
 ///
@@ -112,21 +113,24 @@ async fn beside_runaway(
         );
     }
     let (row, _) = round(servers, adds, load).await?;
+    let running = await_backlog(&mut client, name, true).await;
+    running.with_context(|| format!("{name} has stopped by itself"))?;
     let start = Instant::now();
-    let killed: WorkerActionView = client.ask(&format!("/v1/workers/{name}/kill"), &()).await?;
-    ensure!(
-        killed.instances + killed.queued > 0,
-        "{name} had stopped by itself"
-    );
+    let _: WorkerActionView = client.ask(&format!("/v1/workers/{name}/kill"), &()).await?;
+    let stopped = await_backlog(&mut client, name, false).await;
+    stopped.with_context(|| format!("{name} survives `kill --all`"))?;
+    Ok((row, start.elapsed()))
+}
+
+/// Waits until a worker has a backlog, or has none.
+async fn await_backlog(client: &mut Client, name: &str, expected: bool) -> anyhow::Result<()> {
+    let start = Instant::now();
     loop {
         let page: BacklogPage = client.get("/v1/cluster/backlog").await?;
-        if page.backlogs.iter().all(|backlog| backlog.name != name) {
-            return Ok((row, start.elapsed()));
+        if page.backlogs.iter().any(|backlog| backlog.name == name) == expected {
+            return Ok(());
         }
-        ensure!(
-            start.elapsed() < DRAINED_WITHIN,
-            "{name} survives `kill --all`"
-        );
+        ensure!(start.elapsed() < BACKLOG_TIMEOUT, "timed out");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }

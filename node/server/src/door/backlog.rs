@@ -47,6 +47,7 @@ fn add(view: &mut BacklogView, backlog: &Backlog, quota: Option<&QuotaRecord>, n
     view.paused |= backlog.is_paused;
     let Some(lane) = &backlog.lane else { return };
     view.queued += lane.queued();
+    view.discarding += lane.drain_until.saturating_sub(lane.first);
     view.age_ms = view.age_ms.max(now_ms.saturating_sub(lane.since_ms));
     view.chain_hops = view.chain_hops.max(lane.hops);
     if let Some(sender) = &lane.sender {

@@ -188,14 +188,13 @@ fn allowances(usages: &[Usage], scan: Option<&[Scanned]>, now_ms: u64) -> Vec<Op
         return Vec::new();
     };
     let instances: u64 = usages.iter().map(|usage| usage.instances).sum();
-    let demands = records().map(|record| {
+    let demands = usages.iter().filter_map(|usage| {
+        let record = usage.record.as_ref()?;
         let (turns, earlier_turns) = record.turns_at(now_ms);
         let turns = turns.max(earlier_turns);
-        // A shard that reached its allowance might use any amount.
-        match record.turns_max().is_some_and(|max| turns >= max) {
-            true => u64::MAX,
-            false => turns,
-        }
+        // A shard with a backlog, or one that reached its allowance, might use any amount.
+        let is_limited = usage.has_backlog || record.turns_max().is_some_and(|max| turns >= max);
+        Some(if is_limited { u64::MAX } else { turns })
     });
     let turns_per_second = first
         .quota
@@ -316,7 +315,11 @@ mod tests {
             (record.quota.instances, record.quota.stored_bytes) = (Some(10), Some(1000));
             record.written_bytes = written_bytes;
             let record = Some(record);
-            Usage { record, instances }
+            Usage {
+                record,
+                instances,
+                has_backlog: false,
+            }
         };
         let mut usages = [usage(3, 50), usage(4, 20)];
         let scanned = |bytes, written_bytes| Scanned {

@@ -64,6 +64,15 @@ fn check(view: &BacklogView) -> Option<Check> {
     let (found, hint) = if view.paused {
         let hint = format!("`troupe resume --all {name}{flag}` resumes it");
         (format!("{worker} is paused; queued jobs: {queued}"), hint)
+    } else if view.discarding > 0 {
+        let found = format!(
+            "{worker} was stopped; jobs left to discard: {}",
+            view.discarding
+        );
+        (
+            found,
+            "new work for it waits until they are gone".to_owned(),
+        )
     } else if let Some(quota) = &view.quota {
         let hint = format!("`troupe quota show{flag}` shows the limits; {stop}");
         (

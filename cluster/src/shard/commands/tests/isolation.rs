@@ -26,7 +26,7 @@ export const Charge = act((self, { outbox }) => sequence(() => [send(outbox, 'ch
   { limit: { runs: 1 } });
 export const Booking = act((self, { outbox }) => saga(() => sequence(() => [
   compensate(noop(), sequence(() => [delay(10), send(outbox, 'undone')])), delay(1000000)])));
-export const Payer = act(() => call('Bank', {}, () => noop()));
+export const Payer = act(() => call(worker('Bank'), {}, () => noop()));
 export const Parent = act((self, { complete }) => sequence(() => [
   spawn(Log, {}, () => noop(), { watch: true }),
   waitFor(m => m.type === 'exit', m => complete(readState(m, m => m.status))),
@@ -130,6 +130,26 @@ fn try_start(bench: &mut Bench, to: &str) -> Outcome {
     }))
 }
 
+/// The first message of another shard, for `Log/a`.
+fn delivery(bench: &mut Bench, source: u32, n: u32) -> Command {
+    let parcel = Parcel::Message(Message {
+        stamp: bench.door().stamp,
+        from: Some(address("Other/x")),
+        to: address("Log/a"),
+        program: None,
+        hops: 1,
+        body: body(&format!(r#"{{"n":{n}}}"#)),
+        intent: vm::Intent::Tell,
+    });
+    Command::Deliver(Deliver {
+        source: ShardId(source),
+        source_incarnation: Incarnation(1),
+        target_incarnation: Incarnation(1),
+        first: 1,
+        parcels: vec![parcel.encode().unwrap()],
+    })
+}
+
 fn steps(bench: &Bench, of: &str) -> u64 {
     bench.view(of).unwrap().step
 }
@@ -185,6 +205,18 @@ fn long_turns_of_one_entry_are_spread_over_slices() {
     assert_eq!(states(&bench, "Slow/a"), ["1"]);
     assert!(drain(&mut bench, 10));
     assert_eq!(states(&bench, "Slow/a"), ["5"]);
+}
+
+#[test]
+fn batches_from_several_shards_share_one_budget() {
+    let mut bench = bench();
+    let batches = (1..=6)
+        .map(|source| delivery(&mut bench, source, source))
+        .collect();
+    bench.apply(batches);
+    assert_eq!(states(&bench, "Log/a"), ["[1,2]"]);
+    assert!(drain(&mut bench, 5));
+    assert_eq!(states(&bench, "Log/a"), ["[1,2,3,4,5,6]"]);
 }
 
 #[test]
@@ -330,25 +362,11 @@ fn cancelling_all_instances_of_a_paused_worker_undoes_their_sagas() {
 fn a_message_in_flight_is_a_dead_letter_but_new_work_and_retries_run() {
     let mut bench = bench();
     say(&mut bench, "Log/a", r#"{"n":1}"#);
-    let in_flight = Parcel::Message(Message {
-        stamp: bench.door().stamp,
-        from: Some(address("Other/x")),
-        to: address("Log/a"),
-        program: None,
-        hops: 1,
-        body: body(r#"{"n":2}"#),
-        intent: vm::Intent::Tell,
-    });
+    let in_flight = delivery(&mut bench, 1, 2);
     let (sweep, _) = act(&mut bench, "Log", WorkerAction::Kill);
     // The clock of this gateway is behind the fence.
     say(&mut bench, "Log/a", r#"{"n":3}"#);
-    bench.one(Command::Deliver(Deliver {
-        source: ShardId(1),
-        source_incarnation: Incarnation(1),
-        target_incarnation: Incarnation(1),
-        first: 1,
-        parcels: vec![in_flight.encode().unwrap()],
-    }));
+    bench.one(in_flight);
     assert_eq!(bench.dead(), [codes::KILLED]);
     let late_repeat = controlled(slice(&mut bench, Work::Sweep(Box::new(sweep))));
     assert_eq!(late_repeat.instances, 0);
