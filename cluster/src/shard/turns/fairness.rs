@@ -25,8 +25,8 @@ const LONG_TURN_SHARES: u64 = 5;
 const CATCH_UP_INSTRUCTIONS: u64 = 2_000;
 
 /// A job that was not caused within its own command finds a cold instance, and costs about as much as this many
-/// instructions more. One share then buys a hundred of them.
-const POOLED_SURCHARGE: u64 = 800;
+/// instructions more. One share then buys fifty of them.
+const POOLED_SURCHARGE: u64 = 1_800;
 
 /// Instructions of a slice that buy one row of a paged walk over instances.
 const ROW_INSTRUCTIONS: u64 = 1_000;

@@ -214,7 +214,7 @@ fn batches_from_several_shards_share_one_budget() {
         .map(|source| delivery(&mut bench, source, source))
         .collect();
     bench.apply(batches);
-    assert_eq!(states(&bench, "Log/a"), ["[1,2]"]);
+    assert_eq!(states(&bench, "Log/a"), ["[1]"]);
     assert!(drain(&mut bench, 5));
     assert_eq!(states(&bench, "Log/a"), ["[1,2,3,4,5,6]"]);
 }
