@@ -12,6 +12,13 @@ const SCRIPT: (&str, &str) = (
 export const Echo = act(() => whileLoop(() => waitFor(() => true, m => reply(m, 'here'))), { key: m => m.key });",
 );
 
+fn four_shards() -> Options {
+    Options {
+        settings: "shards = 4".to_owned(),
+        ..Options::default()
+    }
+}
+
 fn run(cluster: &Cluster, arguments: &[&str]) -> Ended {
     let url = cluster.any().url();
     troupe(&[arguments, &["--url", &url]].concat())
@@ -27,13 +34,13 @@ fn backlog_of_tree(http: &HttpClient) -> Option<Value> {
 #[test]
 fn multiplying_children_are_paused_and_killed_across_a_failover() {
     let _turn = turn();
-    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
+    let Some(mut cluster) = Cluster::start(3, &four_shards()) else {
         return;
     };
     cluster.deploy(&[SCRIPT]);
     let http = cluster.any().http();
     // Keeps the tree small on any machine.
-    let quota = ["quota", "set", "--turns-per-second", "100"];
+    let quota = ["quota", "set", "--turns-per-second", "2"];
     run(&cluster, &quota).expect_code(0);
     run(&cluster, &["start", "Tree"]).expect_code(0);
     until("the quota holds the tree", PATIENCE, || {
@@ -43,6 +50,7 @@ fn multiplying_children_are_paused_and_killed_across_a_failover() {
     run(&cluster, &["quota", "clear"]).expect_code(0);
     run(&cluster, &["doctor"]).prints(&["Tree is paused", "troupe resume --all Tree"]);
 
+    cluster.nodes[2].kill();
     cluster.nodes[2].restart();
     let echo = http.post(
         "/v1/workers/Echo/messages?wait=reply",
@@ -63,7 +71,7 @@ fn multiplying_children_are_paused_and_killed_across_a_failover() {
 #[test]
 fn the_quota_of_instances_counts_all_shards_of_one_namespace() {
     let _turn = turn();
-    let cluster = Cluster::single(&Options::default());
+    let cluster = Cluster::single(&four_shards());
     cluster.deploy(&[SCRIPT]);
     let http = cluster.any().http();
     let start = |key: u32| {
