@@ -19,7 +19,7 @@ mod view;
 mod writer;
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, mpsc};
 use std::thread::JoinHandle;
@@ -129,7 +129,7 @@ impl DiskStores {
                 opened => return opened,
             },
         };
-        let kept = folder.with_extension("damaged");
+        let kept = Self::damaged_folder(folder);
         tracing::error!(
             code = "E-store-corrupt", %reason, kept = %kept.display(),
             "the state folder is damaged; it is set aside, and the replicas are rebuilt"
@@ -144,6 +144,12 @@ impl DiskStores {
             reason: error.to_string().into(),
         })?;
         Self::open(folder, settings)
+    }
+
+    /// Where [`DiskStores::open_or_replace`] keeps a damaged `folder`.
+    #[must_use]
+    pub fn damaged_folder(folder: &Path) -> PathBuf {
+        folder.with_extension("damaged")
     }
 
     /// Counters and sizes, for metrics.

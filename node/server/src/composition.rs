@@ -105,7 +105,8 @@ impl Node {
         };
         let allowed = AllowList::new(&config.http_allow)?;
         let outside = Arc::new(Outside::new(allowed, context.access.clone()));
-        let problems = context.problem_source();
+        let problems =
+            context.problem_source(DiskStores::damaged_folder(&config.data.join("state")));
         let server = Server::start(listener, context)?;
 
         let bus = Arc::clone(&buses.traffic);

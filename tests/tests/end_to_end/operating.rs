@@ -2,6 +2,7 @@
 //! its quorum, bounds at the door.
 
 mod leaving;
+mod partial_results;
 mod rebalance;
 mod schedules;
 
@@ -307,6 +308,14 @@ fn a_node_that_is_left_without_a_quorum_says_so() {
         (answer.body["led"] == 0 && names_both).then_some(answer)
     });
     assert_eq!(said.status, 503);
+    let metrics = left.http().get("/metrics").text;
+    for line in [
+        "troupe_shards_led 0",
+        "troupe_shards_leaderless 16",
+        "troupe_ready 0",
+    ] {
+        assert!(metrics.contains(line), "{line}: {metrics}");
+    }
     let seen = view(left).unwrap();
     assert!(seen.shards.iter().all(|shard| shard.leader.is_none()));
     let found = troupe(&["doctor", "--url", &left.url()]).expect_code(1);

@@ -154,3 +154,18 @@ pub struct ShardReport {
 pub(crate) fn agreed(agreement: &Agreement) -> Option<(u64, Option<StateHash>)> {
     (agreement.count > 0).then_some((agreement.unit, agreement.hash))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_empty_cluster_yields() {
+        let of = |has_data, members| Weight { has_data, members };
+        assert!(of(false, 5).yields_to(of(true, 1)));
+        assert!(of(false, 1).yields_to(of(false, 3)));
+        assert!(!of(false, 3).yields_to(of(false, 3)));
+        assert!(!of(true, 1).yields_to(of(true, 5)));
+        assert!(!of(true, 1).yields_to(of(false, 5)));
+    }
+}

@@ -5,14 +5,12 @@ use cluster_raft::bootstrap::Discovery;
 use transport::ClusterId;
 use transport_memory::MemoryNetwork;
 
-use crate::common::workers::install;
 use crate::common::{Machine, PATIENCE, config, eventually, start_all};
 
-/// Three machines of a cluster with a program, all of them down.
+/// Three machines of a cluster, all of them down.
 async fn outage(network: &MemoryNetwork) -> (Vec<Machine>, Option<ClusterId>) {
     let mut machines: Vec<_> = (1..=3).map(|label| Machine::new(network, label)).collect();
     let nodes = start_all(&machines, 1).await;
-    install(&nodes[0]).await;
     let cluster = nodes[0].cluster();
     for (machine, node) in machines.iter_mut().zip(nodes) {
         machine.crash(node, 1);
@@ -44,8 +42,8 @@ async fn an_empty_cluster_dissolves_and_joins_the_nodes_that_return() {
     let both = async { tokio::join!(start_all(&machines, 1), rejoin) };
     let (nodes, newcomer) = tokio::time::timeout(PATIENCE, both).await.unwrap();
     assert_eq!((nodes[0].cluster(), newcomer.cluster()), (cluster, cluster));
-    eventually("the newcomer has the program", || async {
-        !newcomer.system().borrow().programs.is_empty()
+    eventually("the members know the newcomer", || async {
+        nodes[0].system().borrow().members.len() == 4
     })
     .await;
 }

@@ -226,32 +226,17 @@ async fn what_a_crash_left_of_a_snapshot_goes_with_the_next_start() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_of_another_cluster_refuses() {
     let network = MemoryNetwork::default();
-    let elsewhere = MemoryNetwork::default();
-    let home = Machine::new(&network, 1);
-    let node = home
-        .start(config(1, Discovery::Expect(1), 1))
-        .await
-        .unwrap();
-    assert!(node.wait_ready(PATIENCE).await);
-    crate::common::workers::install(&node).await;
-    let mut stranger = Machine::new(&elsewhere, 2);
-    let other = stranger.start(config(2, Discovery::Expect(3), 1));
-    let third = Machine::new(&elsewhere, 3);
-    let fourth = Machine::new(&elsewhere, 4);
-    let (other, third, fourth) = tokio::join!(
-        other,
-        third.start(config(3, Discovery::Expect(3), 1)),
-        fourth.start(config(4, Discovery::Expect(3), 1)),
-    );
-    let nodes = [other.unwrap(), third.unwrap(), fourth.unwrap()];
-    assert_ne!(node.cluster(), nodes[0].cluster());
-    for node in &nodes {
-        node.shutdown().await;
-    }
-    drop(nodes);
-    // The same machine, now on the network of the first cluster, without its own.
+    let home: Vec<_> = (1..=3).map(|label| Machine::new(&network, label)).collect();
+    let nodes = crate::common::start_all(&home, 1).await;
+    let mut stranger = Machine::new(&MemoryNetwork::default(), 4);
+    let other = stranger.start(config(4, Discovery::Expect(1), 1)).await;
+    let other = other.unwrap();
+    assert_ne!(other.cluster(), nodes[0].cluster());
+    other.shutdown().await;
+    drop(other);
+    // The same machine, now on the network of the first cluster.
     stranger.move_to(&network);
-    let refused = stranger.start(config(2, Discovery::Expect(3), 1)).await;
+    let refused = stranger.start(config(4, Discovery::Expect(1), 1)).await;
     assert!(
         matches!(&refused, Err(StartError::Bootstrap(error)) if error.to_string().starts_with("E-other-cluster")),
         "refused: {:?}",

@@ -412,7 +412,11 @@ fn a_merge_that_fails_on_damage_has_the_next_start_replace_the_folder() {
     flip_bit(&table, |length| length / 2);
     let folder = parent.path().join("state");
     {
-        let stores = DiskStores::open(&folder, DiskSettings::tiny()).unwrap();
+        let settings = DiskSettings {
+            merged_tables: 2,
+            ..DiskSettings::default()
+        };
+        let stores = DiskStores::open(&folder, settings).unwrap();
         let mut store = stores.open(GROUP).unwrap();
         let mut index = 1_u64;
         wait_until("a merge stops the store", || {

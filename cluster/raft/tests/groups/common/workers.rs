@@ -23,18 +23,6 @@ fn worker(name: &str) -> ModelWorker {
     }
 }
 
-/// Records a program in the system group, as the first step of a deploy does.
-pub async fn install(node: &Groups) {
-    let workers = vec![worker("Counter")];
-    let program = ModelProgram { workers }.encode();
-    let install = vec![cluster::SystemCommand::InstallProgram { program }];
-    let done = node.propose_system(install, PATIENCE).await.unwrap();
-    assert!(
-        matches!(done[..], [cluster::SystemOutcome::Done { .. }]),
-        "{done:?}"
-    );
-}
-
 /// Gives the names to the program in every shard.
 pub async fn deploy(node: &Groups, shards: u32) {
     let program = ModelProgram {

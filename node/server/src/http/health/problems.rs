@@ -1,6 +1,7 @@
 //! Lists the problems of the server's own parts. Every node reports them to all others, so that `troupe doctor` and
 //! `troupe cluster status` show them at whichever node they ask.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use cluster_raft::status::ProblemSource;
@@ -14,13 +15,13 @@ const DAY_SECONDS: u64 = 24 * 60 * 60;
 const CERTIFICATE_WARNING_DAYS: u64 = 14;
 
 impl Context {
-    /// The source of the problems of this node.
-    pub(crate) fn problem_source(&self) -> ProblemSource {
-        source(self)
+    /// The source of the problems of this node. `damaged_state` is where a damaged state folder is kept.
+    pub(crate) fn problem_source(&self, damaged_state: PathBuf) -> ProblemSource {
+        source(self, damaged_state)
     }
 }
 
-fn source(context: &Context) -> ProblemSource {
+fn source(context: &Context, damaged_state: PathBuf) -> ProblemSource {
     // The gateway owns the groups, which own the source.
     let door = Arc::downgrade(&context.door);
     let (access, encryption) = (context.access.clone(), context.encryption.clone());
@@ -34,6 +35,13 @@ fn source(context: &Context) -> ProblemSource {
             let text =
                 "it ignores an invalid file in its folder of secrets; its log names the file";
             problems.push(Problem::error("secrets", text.to_owned()));
+        }
+        if damaged_state.exists() {
+            let text = format!(
+                "E-store-corrupt: its state folder was damaged and has been replaced; delete `{}` to end this warning",
+                damaged_state.display()
+            );
+            problems.push(Problem::warning("replica", text));
         }
         let seconds_left = encryption.as_ref().and_then(|one| one.seconds_left());
         problems.extend(seconds_left.and_then(of_certificate));
