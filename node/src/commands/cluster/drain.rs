@@ -126,6 +126,7 @@ mod tests {
             leads,
             replicas,
             load: 0,
+            problems: Vec::new(),
         };
         let mut nodes = vec![node(1, "draining")];
         nodes.extend((0..live as u64).map(|at| node(at + 2, "live")));

@@ -96,7 +96,7 @@ fn list(client: &Client, path: &str, most: usize, all: &mut Vec<String>) -> anyh
         );
         match page.next {
             Some(next) if all.len() - before < most => {
-                cursor = format!("&cursor={}", segment(&next))
+                cursor = format!("&cursor={}", segment(&next));
             }
             next => return Ok(next.is_some()),
         }
