@@ -105,8 +105,7 @@ impl Node {
         };
         let allowed = AllowList::new(&config.http_allow)?;
         let outside = Arc::new(Outside::new(allowed, context.access.clone()));
-        let problems =
-            context.problem_source(DiskStores::damaged_folder(&config.data.join("state")));
+        let problems = context.problem_source(&config.data.join("state"));
         let server = Server::start(listener, context)?;
 
         let bus = Arc::clone(&buses.traffic);
@@ -127,8 +126,7 @@ impl Node {
         check_bus(&*bus)?;
         let of_turns = config.turn_limits()?.unwrap_or_default();
         let limits = door_limits(config);
-        let door = Door::new(groups.clone(), bus, spans, limits, of_turns);
-        let door = Arc::new(door);
+        let door = Arc::new(Door::new(groups.clone(), bus, spans, limits, of_turns));
         answer_queries(&door);
         let bus_door = serve_bus(&door).await?;
         let subscriptions = serve_subscriptions(&door, &outside);

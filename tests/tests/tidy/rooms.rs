@@ -7,7 +7,6 @@ pub(crate) const CIRCLES: &[(&str, &str)] = &[
     ("cluster/src/store", "layer merge"),
     ("cluster/src/system", "command state"),
     ("cluster/src/system", "members shards"),
-    ("cluster/store/src/disk", "engine record"),
     ("cluster/store/src/disk", "read view"),
     ("node/src", "commands demo testing"),
     ("node/server/src", "composition restoring"),

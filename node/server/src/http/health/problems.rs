@@ -1,11 +1,12 @@
 //! Lists the problems of the server's own parts. Every node reports them to all others, so that `troupe doctor` and
 //! `troupe cluster status` show them at whichever node they ask.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use cluster_raft::status::ProblemSource;
 use cluster_raft::types::Problem;
+use cluster_store::DiskStores;
 
 use crate::door::Door;
 use crate::http::Context;
@@ -15,9 +16,9 @@ const DAY_SECONDS: u64 = 24 * 60 * 60;
 const CERTIFICATE_WARNING_DAYS: u64 = 14;
 
 impl Context {
-    /// The source of the problems of this node. `damaged_state` is where a damaged state folder is kept.
-    pub(crate) fn problem_source(&self, damaged_state: PathBuf) -> ProblemSource {
-        source(self, damaged_state)
+    /// The source of the problems of this node. `state` is its state folder.
+    pub(crate) fn problem_source(&self, state: &Path) -> ProblemSource {
+        source(self, DiskStores::damaged_folder(state))
     }
 }
 
