@@ -77,9 +77,8 @@ impl Subscription {
             ">" => at == last,
             token => {
                 !token.is_empty()
-                    && token
-                        .bytes()
-                        .all(|byte| byte.is_ascii_graphic() && !matches!(byte, b'*' | b'>'))
+                    && !token.contains(['*', '>'])
+                    && !token.contains(|letter: char| letter.is_whitespace() || letter.is_control())
             }
         };
         if text.len() > 255 || !tokens.iter().enumerate().all(valid) {
@@ -260,7 +259,7 @@ mod tests {
     #[test]
     fn subscriptions_are_subjects_or_streams() {
         let subject = |text: &str| Ok(Subscription::Subject(text.to_owned()));
-        for right in ["orders", "orders.>", "orders.*.new"] {
+        for right in ["orders", "orders.>", "orders.*.new", "orders.zürich"] {
             assert_eq!(Subscription::parse(right), subject(right));
         }
         let stream = Subscription::Stream("ORDERS".to_owned());
