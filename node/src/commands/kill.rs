@@ -3,7 +3,7 @@
 
 use api::{Accepted, LeftView};
 
-use super::all_instances;
+use super::isolation::all_instances;
 use crate::arguments::{InstanceArguments, Output};
 use crate::client::{Client, instance_path};
 use crate::output;

@@ -7,8 +7,8 @@ use tokio::signal::unix::{SignalKind, signal as on_signal};
 
 use crate::arguments::{Arguments, Command};
 use crate::output;
+use isolation::{all_instances, quota};
 
-mod all_instances;
 mod backup;
 mod bench;
 mod call;
@@ -23,6 +23,7 @@ mod dev;
 mod doctor;
 mod get;
 mod history;
+mod isolation;
 mod json;
 mod kill;
 mod list;
@@ -33,7 +34,6 @@ mod node;
 mod outbox;
 mod past;
 mod pause;
-mod quota;
 mod remedies;
 mod reports;
 mod restart;

@@ -7,22 +7,22 @@ use crate::arguments::{CancelArguments, InstanceArguments, Output};
 use crate::client::{self, Client, segment};
 use crate::output;
 
-pub(super) fn pause(arguments: &InstanceArguments) -> anyhow::Result<()> {
+pub(in crate::commands) fn pause(arguments: &InstanceArguments) -> anyhow::Result<()> {
     post(arguments, "pause", |view| {
         let queued = format!("held until `troupe resume --all {}`", view.name);
         ("paused", queued)
     })
 }
 
-pub(super) fn resume(arguments: &InstanceArguments) -> anyhow::Result<()> {
+pub(in crate::commands) fn resume(arguments: &InstanceArguments) -> anyhow::Result<()> {
     post(arguments, "resume", |_| ("resumed", "released".to_owned()))
 }
 
-pub(super) fn kill(arguments: &InstanceArguments) -> anyhow::Result<()> {
+pub(in crate::commands) fn kill(arguments: &InstanceArguments) -> anyhow::Result<()> {
     post(arguments, "kill", |_| ("killed", DISCARDED.to_owned()))
 }
 
-pub(super) fn cancel(arguments: &CancelArguments) -> anyhow::Result<()> {
+pub(in crate::commands) fn cancel(arguments: &CancelArguments) -> anyhow::Result<()> {
     let route = match arguments.within {
         Some(within_ms) => format!("cancel?within_ms={within_ms}"),
         None => "cancel".to_owned(),
@@ -33,7 +33,11 @@ pub(super) fn cancel(arguments: &CancelArguments) -> anyhow::Result<()> {
 }
 
 /// Points to `--all` if a command for one instance failed because it was given a bare name.
-pub(super) fn suggest(mut error: anyhow::Error, command: &str, target: &str) -> anyhow::Error {
+pub(in crate::commands) fn suggest(
+    mut error: anyhow::Error,
+    command: &str,
+    target: &str,
+) -> anyhow::Error {
     if let Some(problem) = error.downcast_mut::<Problem>()
         && problem.code == cluster::codes::UNKNOWN_INSTANCE
         && client::instance(target).1.is_none()

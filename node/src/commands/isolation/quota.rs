@@ -12,7 +12,7 @@ const PATH: &str = "/quota";
 ///
 /// # Errors
 /// The cluster cannot be reached, or refuses.
-pub(super) fn run(command: &QuotaCommand) -> anyhow::Result<()> {
+pub(in crate::commands) fn run(command: &QuotaCommand) -> anyhow::Result<()> {
     let (view, client): (QuotaView, _) = match command {
         QuotaCommand::Show(client) => (Client::new(client).get(PATH)?, client),
         QuotaCommand::Clear(client) => (Client::new(client).delete(PATH)?, client),

@@ -1,0 +1,4 @@
+//! Commands that contain a runaway worker.
+
+pub(super) mod all_instances;
+pub(super) mod quota;
