@@ -130,17 +130,16 @@ impl Node {
         answer_queries(&door);
         let bus_door = serve_bus(&door).await?;
         let subscriptions = serve_subscriptions(&door, &outside);
-        let quotas = balance_quotas(&door);
         // Set once, here.
         let _ = served.set(Arc::clone(&door));
         Ok(Node {
+            quotas: balance_quotas(&door),
             door,
             http,
             groups,
             server,
             bus_door,
             subscriptions,
-            quotas,
             sink,
             leaving,
             _lock: lock,

@@ -7,7 +7,6 @@
 mod about;
 mod arrivals;
 mod awaited;
-mod backlog;
 mod backup;
 mod bus;
 mod calls;
@@ -17,6 +16,7 @@ mod deploy;
 mod error;
 mod forks;
 mod inside;
+mod isolation;
 mod judge;
 mod lens;
 mod listen;
@@ -27,7 +27,6 @@ mod places;
 mod posted;
 mod programs;
 pub mod questions;
-mod quotas;
 mod reactive;
 mod reading;
 mod reads;
@@ -47,7 +46,6 @@ mod stories;
 mod together;
 mod upgrade;
 mod waits;
-mod workers;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -74,6 +72,7 @@ pub use deploy::{Deploy, Deployed, Migration, Older, Replaced, Scripts, Wishes, 
 pub use error::DoorError;
 pub use forks::Otherwise;
 pub use inside::{Find, Found};
+pub use isolation::{WorkerAction, balance_quotas};
 pub use judge::{Judged, Moves, MovesPage};
 pub use lens::Lens;
 pub(crate) use listen::Heard;
@@ -83,7 +82,6 @@ pub use past::{Past, PastStep, Stretch, Verified};
 pub use places::DoorLimits;
 pub use questions::Shown;
 pub use questions::asking::Consistency;
-pub use quotas::balance_quotas;
 pub use reads::answer_queries;
 pub use recordings::Wanted;
 pub use recovery::Recovery;
@@ -92,7 +90,6 @@ pub use schedules::{Scheduled, ScheduledRuns};
 pub use select::{Row, Select, Selected};
 pub use stories::{Known, Story};
 pub use together::{Group, Stood};
-pub use workers::WorkerAction;
 
 /// How long the door tries to hand a request over before it says that it could not. Longer than any
 /// election, shorter than a client's patience.
