@@ -132,6 +132,8 @@ impl World {
         if at < self.sandbox.outside().answers.len() {
             let (request, word) = self.sandbox.outside_mut().answers.remove(at);
             self.sandbox.hear(request, word).unwrap();
+            // An answer frees its slot before it reaches the worker, so these dispatches precede any end that it causes.
+            self.sandbox.outside_mut().first_dispatches.clear();
             self.observe();
         }
     }

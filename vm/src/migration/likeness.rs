@@ -61,9 +61,10 @@ impl<'a> Likeness<'a> {
         if old.kind != new.kind || !self.can_pair(old, new) {
             return 0;
         }
+        let is_state = old.kind == Kind::State;
         let name = match (&old.name, &new.name) {
-            (Some(old), Some(new)) if old == new => NAMED,
-            (Some(_), Some(_)) if old.kind != Kind::State => return 0,
+            (Some(old), Some(new)) if old == new && is_state => NAMED,
+            (Some(old), Some(new)) if old != new && !is_state => return 0,
             _ => 0,
         };
         let own = old.own == new.own || is_refined(old, new);

@@ -213,9 +213,11 @@ pub(super) fn put_record(engine: &Engine, group: &Group, record: Record) -> fjal
     batch.commit()
 }
 
-/// Whether reads of this keyspace would suffer from more tables.
+/// Whether reads of this keyspace would suffer from more tables, and a merge is about to help. fjall takes one step of
+/// merging for each new table, so waiting while it is idle would never end.
 fn is_behind(engine: &Engine, base: &Keyspace) -> bool {
     base.l0_table_count() >= engine.settings.unmerged_tables_max
+        && engine.database.active_compactions() > 0
 }
 
 /// Stops the writer after the round that it is in.

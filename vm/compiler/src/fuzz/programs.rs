@@ -144,7 +144,11 @@ fn run(random: &mut Random, program: &Program, messages: &[Data]) {
             let done = turn(program, &mut worker, input, &context);
             // What would go over the limit is counted, then not done.
             let is_within = done.used.instructions <= limits.turn_instructions;
-            assert!(is_within || matches!(done.outcome, Outcome::Trapped { .. }));
+            // A reactive function is not rolled back: the error becomes its result.
+            let is_reactive = worker
+                .shown_result()
+                .is_some_and(|shown| shown.property("error").is_some());
+            assert!(is_within || is_reactive || matches!(done.outcome, Outcome::Trapped { .. }));
             if !matches!(
                 done.outcome,
                 Outcome::Waiting | Outcome::Kept | Outcome::Trapped { .. }
