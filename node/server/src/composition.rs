@@ -110,13 +110,8 @@ impl Node {
         let server = Server::start(listener, context)?;
 
         let bus = Arc::clone(&buses.traffic);
-        let client = client(config, http, &outside);
-        let ports = ports(
-            config,
-            buses,
-            (client, Arc::clone(&outside)),
-            Arc::clone(&spans),
-        )?;
+        let outgoing = (client(config, http, &outside), Arc::clone(&outside));
+        let ports = ports(config, buses, outgoing, Arc::clone(&spans))?;
         let mut settings = groups_config(config, http)?;
         settings.beginning = beginning;
         let groups = Groups::start(settings, ports).await?;

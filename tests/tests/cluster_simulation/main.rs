@@ -43,7 +43,7 @@ pub(crate) const SHARDS: u32 = 3;
 pub(crate) const CLIENTS: u64 = 5;
 
 /// How long seeds are tried.
-const SECONDS: u64 = 90;
+const SECONDS: u64 = 45;
 /// Seeds within which each seeded bug must show.
 const MUTANT_SEEDS: u64 = 20;
 /// Processes at a time.

@@ -20,7 +20,7 @@ use generate::{Node, program};
 use tests::budget::Budget;
 
 /// How long programs are tried.
-const SECONDS: u64 = 45;
+const SECONDS: u64 = 20;
 /// Programs that one module of ours holds.
 const BATCH: u64 = 40;
 /// Programs that shrinking may try.

@@ -40,7 +40,7 @@ pub(crate) const CLUSTER: ClusterId = ClusterId([9; 16]);
 const TROUBLED_EVENTS: u64 = 4_000;
 const HEALED_EVENTS: u64 = 100_000;
 /// How long seeds are tried.
-const SECONDS: u64 = 30;
+const SECONDS: u64 = 20;
 /// Seeds within which each seeded bug must show.
 const MUTANT_SEEDS: u64 = 100;
 

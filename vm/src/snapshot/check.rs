@@ -8,7 +8,9 @@ use crate::data::Data;
 use crate::limits::{Limit, Limits};
 use crate::program::{Program, WorkerDefinition};
 use crate::reactive::{Knowledge, Said};
-use crate::worker::{Branch, CallId, Leaving, Phase, Slot, Undo, Wait, Worker, item_of};
+use crate::worker::{
+    Branch, CallId, Leaving, PendingCall, Phase, Slot, Undo, Wait, Worker, item_of,
+};
 
 type Checked = Result<(), SnapshotError>;
 
@@ -153,28 +155,8 @@ fn check_wait(worker: &Worker, branch: &Branch, definition: &WorkerDefinition) -
             Instruction::Delay { .. } | Instruction::AttemptBegin { .. },
             Wait::Time { .. },
         ) => true,
-        (
-            Phase::Waiting,
-            Instruction::ActorCall { timeout, retry, .. },
-            Wait::Reply { call, timer },
-        ) => {
-            if let Some(question) = &call.question {
-                plain(&question.message)?;
-            }
-            CallId::place(call.number) < worker.calls
-                && timer.is_some() == timeout.is_some()
-                && call.question.is_some() == retry.is_some()
-                && (!call.rests || retry.is_some())
-        }
-        (
-            Phase::Waiting,
-            Instruction::BlockEnterResult { timeout, .. },
-            Wait::Reply { call, timer },
-        ) => {
-            CallId::place(call.number) < worker.calls
-                && timer.is_some() == timeout.is_some()
-                && call.question.is_none()
-                && !call.rests
+        (Phase::Waiting, _, Wait::Reply { call, timer }) => {
+            fits_call(worker, instruction, call, timer.is_some())?
         }
         (
             Phase::Waiting,
@@ -193,6 +175,27 @@ fn check_wait(worker: &Worker, branch: &Branch, definition: &WorkerDefinition) -
     } else {
         Err(unfit("it does not stand at a wait"))
     }
+}
+
+/// Whether an instruction can wait for the reply to a call.
+fn fits_call(
+    worker: &Worker,
+    instruction: &Instruction,
+    call: &PendingCall,
+    has_timer: bool,
+) -> Result<bool, SnapshotError> {
+    let (has_timeout, has_retry) = match instruction {
+        Instruction::ActorCall { timeout, retry, .. } => (timeout.is_some(), retry.is_some()),
+        Instruction::BlockEnterResult { timeout, .. } => (timeout.is_some(), false),
+        _ => return Ok(false),
+    };
+    if let Some(question) = &call.question {
+        plain(&question.message)?;
+    }
+    Ok(CallId::place(call.number) < worker.calls
+        && has_timer == has_timeout
+        && call.question.is_some() == has_retry
+        && (!call.rests || has_retry))
 }
 
 /// What a branch goes on with is plain.

@@ -159,6 +159,18 @@ pub enum Outcome {
     Kept,
 }
 
+impl From<End> for Outcome {
+    fn from(end: End) -> Outcome {
+        match end {
+            End::Waiting => Outcome::Waiting,
+            End::Completed(result) => Outcome::Completed { result },
+            End::Failed(error) => Outcome::Failed { error },
+            End::KilledSelf => Outcome::KilledSelf,
+            End::Kept => Outcome::Kept,
+        }
+    }
+}
+
 /// What a turn wants done.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Effect {
@@ -365,13 +377,7 @@ pub(crate) fn turn_by(
     let offers_again = control::offers_again(&definition.code, before, after);
     changes.store(worker);
     worker.step += 1;
-    let outcome = match end {
-        End::Waiting => Outcome::Waiting,
-        End::Completed(result) => Outcome::Completed { result },
-        End::Failed(error) => Outcome::Failed { error },
-        End::KilledSelf => Outcome::KilledSelf,
-        End::Kept => Outcome::Kept,
-    };
+    let outcome = Outcome::from(end);
     if outcome == Outcome::Waiting {
         worker.phase = Phase::Waiting;
     } else {

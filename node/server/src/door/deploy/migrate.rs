@@ -303,7 +303,9 @@ fn check_placed(
     worker: &str,
     placed: &[Placed],
 ) -> Result<(), DoorError> {
-    let is_unknown = |pair: &&Placed| !olds.iter().any(|(_, old)| pair.is_in(old, worker));
+    // A pair for one worker of a script is given for its other workers too.
+    let has = |old: &Program, pair: &Placed| old.workers().any(|any| pair.is_in(old, &any.name));
+    let is_unknown = |pair: &&Placed| !olds.iter().any(|(_, old)| has(old, pair));
     match placed.iter().find(is_unknown) {
         None => Ok(()),
         Some(pair) => Err(DoorError::BadRequest(format!(
