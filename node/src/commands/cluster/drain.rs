@@ -116,7 +116,6 @@ mod tests {
 
     fn view(live: usize, leads: u32, replicas: u32) -> ClusterView {
         let node = |id: u64, state: &str| NodeView {
-            problems: Vec::new(),
             id,
             name: format!("node-{id}"),
             http: String::new(),
