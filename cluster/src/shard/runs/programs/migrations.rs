@@ -133,12 +133,17 @@ impl Workers {
         let calls = records.service_calls(instance.run.as_deref());
         let dropped = records.dropped_calls(calls, Some(&*moved.run));
         self.outbox.send_withdrawals(&instance.record, dropped)?;
+        // A run that is undoing its sagas after an uncaught error must still fail with that error.
+        let previous = self.outbox.program_of(&instance)?;
+        let postponed = self.outbox.records.postponed_error(&previous, &instance);
         let record = &mut *instance.record;
         record.step += 1;
         record.program = program;
         record.idle = None;
         record.mailbox.offered = record.mailbox.first;
-        record.failures = 0;
+        if postponed.is_none() {
+            record.failures = 0;
+        }
         record.rests_until_ms = None;
         *instance.run = Some(moved.run);
         self.watch_idle(&mut instance, &facts.unwrap_or_default());
