@@ -8,6 +8,7 @@ use cluster::query::{self, InstanceView};
 use cluster::record::InstanceStatus;
 use cluster::replay::Replay;
 use sandbox::{Address, Given, Namespace, Outside, Sandbox, Settings};
+use vm::migration::{Accepted, Plan};
 use vm::semantics::{LATEST, THIRD};
 use vm::{BuildLimits, Data, Intent, Program, Source};
 
@@ -33,6 +34,14 @@ impl Outside for Service {
     }
 }
 
+fn compile(body: &str) -> Program {
+    let text = format!(
+        "export const Root = act((self, {{ fail, complete }}) => {body}, {{ key: m => 1 }});"
+    );
+    let compiled = compiler::compile(&Source::new("s.js", text), &BuildLimits::default());
+    compiled.unwrap().program
+}
+
 struct Case {
     sandbox: Sandbox<Service>,
     program: Program,
@@ -45,11 +54,7 @@ impl Case {
     }
 
     fn start_with(body: &str, settings: Settings) -> Case {
-        let text = format!(
-            "export const Root = act((self, {{ fail, complete }}) => {body}, {{ key: m => 1 }});"
-        );
-        let compiled = compiler::compile(&Source::new("s.js", text), &BuildLimits::default());
-        let program = compiled.unwrap().program;
+        let program = compile(body);
         let root = Address::bare(Namespace::default(), "Root")
             .unwrap()
             .with_key("1")
@@ -169,6 +174,32 @@ fn history_of_either_semantics_replays_to_the_same_state() {
         assert_eq!(replay.replayed().first_difference, None);
         assert_eq!(replay.snapshot(), case.view().snapshot);
     }
+}
+
+#[test]
+fn a_run_that_is_migrated_while_it_undoes_still_fails_with_its_error() {
+    let body = |last: &str| {
+        format!(
+            "sequence([saga(sequence([compensate(call(Bank, 'charge'), call(Bank, 'hang', {{ timeout: 1000, otherwise: noop() }})),
+               waitFor(m => true), withState(() => 'x'.repeat(200000), s => noop())])), {last}])"
+        )
+    };
+    let mut case = Case::start_with(&body("complete(1)"), small_states(LATEST));
+    case.send(Data::Null);
+    assert_eq!(case.requests(), [r#""charge""#, r#""hang""#]);
+
+    let new = compile(&body("complete(2)"));
+    case.sandbox.deploy(&new, &["Root"]).unwrap();
+    let plan = Plan::new(&case.program, &new, "Root", Accepted::default()).unwrap();
+    case.sandbox
+        .migrate(&case.root, &case.program, &plan)
+        .unwrap();
+    assert_eq!(case.view().program, ProgramId(new.hash().0));
+
+    case.sandbox.advance(1000).unwrap();
+    let view = case.view();
+    assert_eq!(view.status, InstanceStatus::Failed);
+    assert!(view.error.unwrap().code.starts_with("E04"));
 }
 
 #[test]
