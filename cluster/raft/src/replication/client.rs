@@ -25,6 +25,7 @@ use super::failures::{call_error, network_error, refused};
 use super::messages::{
     ReplicaAddress, Request, Response, WireAppend, WireTransfer, WireVoteRequest,
 };
+use super::release::without_unrequested_vote;
 use super::repairs::LOG_REVERTED;
 use super::{CallError, Network, snapshots};
 use crate::errors::group_name;
@@ -134,7 +135,7 @@ impl Appender {
         if !self.network.hears_quorum(self.group, None) {
             return Err(self.fall_silent(request.vote));
         }
-        let previous = request.prev_log_id;
+        let (vote, previous) = (request.vote, request.prev_log_id);
         let last = request
             .entries
             .last()
@@ -144,7 +145,12 @@ impl Appender {
         let there = self.group.numbered(self.peer.number());
         let response = self.gatherer.ask(there, append).await;
         let response = response.map_err(|error| self.error(error, RPCTypes::AppendEntries))?;
-        self.read(response, previous, last)
+        Ok(match self.read(response, previous, last)? {
+            Err(StreamAppendError::HigherVote(higher)) => Err(StreamAppendError::HigherVote(
+                without_unrequested_vote(vote, higher, self.peer),
+            )),
+            other => other,
+        })
     }
 
     /// A leader that hears no quorum says nothing that would keep the others from electing: neither heartbeats nor
@@ -269,11 +275,16 @@ impl Client {
 
     async fn ask_vote(
         &self,
+        own: Vote,
         request: Request,
         option: &RPCOption,
     ) -> Result<VoteResponse<Config>, RPCError<Config>> {
         match self.control(request, option.soft_ttl()).await? {
-            Response::Vote(response) => Ok(response.into_response()),
+            Response::Vote(response) => {
+                let mut response: VoteResponse<Config> = response.into_response();
+                response.vote = without_unrequested_vote(own, response.vote, self.peer);
+                Ok(response)
+            }
             _ => Err(network_error("an answer that fits no vote")),
         }
     }
@@ -344,8 +355,9 @@ impl RaftNetworkV2<Config> for Client {
         request: VoteRequest<Config>,
         option: RPCOption,
     ) -> Result<VoteResponse<Config>, RPCError<Config>> {
+        let own = request.vote;
         let request = Request::Vote(WireVoteRequest::new(&request));
-        self.ask_vote(request, &option).await
+        self.ask_vote(own, request, &option).await
     }
 
     async fn pre_vote(
@@ -353,8 +365,11 @@ impl RaftNetworkV2<Config> for Client {
         request: VoteRequest<Config>,
         option: RPCOption,
     ) -> Result<VoteResponse<Config>, RPCError<Config>> {
+        // A pre-vote names the next term.
+        let next = request.vote.leader_id;
+        let own = Vote::new(next.term.saturating_sub(1), next.node_id);
         let request = Request::PreVote(WireVoteRequest::new(&request));
-        self.ask_vote(request, &option).await
+        self.ask_vote(own, request, &option).await
     }
 
     async fn full_snapshot(
@@ -370,7 +385,7 @@ impl RaftNetworkV2<Config> for Client {
         tokio::select! {
             biased;
             closed = cancel => Err(StreamingError::Closed(closed)),
-            sent = send => sent.map(SnapshotResponse::new).map_err(Into::into),
+            sent = send => Ok(SnapshotResponse::new(without_unrequested_vote(vote, sent?, self.peer))),
         }
     }
 

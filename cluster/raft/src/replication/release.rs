@@ -91,3 +91,31 @@ async fn step_down(raft: &Raft, vote: Vote, successor: ReplicaId) -> bool {
     let voted = raft.vote(request).await;
     voted.is_ok_and(|response| response.vote_granted)
 }
+
+/// The vote that a replica whose vote is `own` should adopt from the `answer` of `peer`.
+///
+/// After [`step_down`], a peer holds a vote for a successor that never requested it. If that successor is itself a stale
+/// leader or candidate, openraft would adopt the vote as its own candidacy and keep its role of the earlier term. A
+/// vote for the peer in the same term makes it a follower instead.
+pub(super) fn without_unrequested_vote(own: Vote, answer: Vote, peer: ReplicaId) -> Vote {
+    let (own, named) = (own.leader_id, answer.leader_id);
+    match named.node_id == own.node_id && named.term > own.term {
+        true => Vote::new(named.term, peer),
+        false => answer,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_later_vote_for_this_replica_is_replaced() {
+        let (this, peer, third): (ReplicaId, ReplicaId, ReplicaId) = (1.into(), 2.into(), 3.into());
+        let adopted = |answer| without_unrequested_vote(Vote::new_committed(2, this), answer, peer);
+        assert_eq!(adopted(Vote::new(4, this)), Vote::new(4, peer));
+        for kept in [Vote::new(2, this), Vote::new_committed(4, third)] {
+            assert_eq!(adopted(kept), kept);
+        }
+    }
+}
