@@ -91,6 +91,25 @@ fn no_case_violates_a_guarantee() {
     assert!(failed.is_empty(), "{}", example.unwrap_or_default());
 }
 
+/// Rare situations that only a long run reaches. A change to the generator needs new seeds.
+#[test]
+fn rare_cases_violate_no_guarantee() {
+    for (seed, situation) in [
+        (6_666, "the refusal of one attempt overtakes the next"),
+        (86_365, "a migration removes the timeout of an open call"),
+        (43_936, "a request is edited, and later put into a retry"),
+        (28_566, "two migrations add a step at the same place"),
+        (68_823, "a repetition of a performed step times out"),
+    ] {
+        let world = run(seed, LATEST, Accepted::default());
+        assert!(
+            world.violations.is_empty(),
+            "{situation}\n{}",
+            describe(seed, &world)
+        );
+    }
+}
+
 /// Runs cases until each of the violations has occurred.
 fn assert_found(semantics: u32, accepted: Accepted, mut missing: Vec<Violation>) {
     for seed in 0..3_000 {

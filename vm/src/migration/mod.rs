@@ -65,12 +65,21 @@ pub struct Plan {
     guards: Vec<Guard>,
 }
 
-/// A run that waits at an instruction stays if an attempt around it has failed before.
+/// A rule for the runs that wait at an instruction, which depends on their past.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Guard {
     instruction: u32,
-    attempt: BlockIndex,
-    why: Stays,
+    rule: Rule,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+enum Rule {
+    /// The run stays if this attempt has failed before.
+    NeedsFirstTry(BlockIndex, Stays),
+    /// The run stays if an earlier migration has lost the key of a request.
+    NeedsKeys,
+    /// The new program cannot derive the key of a request that the run may have sent.
+    LosesKeys,
 }
 
 /// Where something goes on.
@@ -166,6 +175,24 @@ impl Plan {
             steps: found.steps,
             guards: found.guards,
         })
+    }
+
+    /// The plan in a form that every node can read while the cluster runs the given semantics version.
+    #[must_use]
+    pub fn for_semantics(mut self, semantics: u32) -> Plan {
+        if semantics >= crate::semantics::FOURTH {
+            return self;
+        }
+        self.guards.clear();
+        for (_, place) in &mut self.places {
+            if let Place::Stays(
+                why @ (Stays::Ambiguous { .. } | Stays::NewKey { .. } | Stays::UndoNotRecorded(_)),
+            ) = place
+            {
+                *why = Stays::Failed(why.to_string());
+            }
+        }
+        self
     }
 
     /// Its bytes.

@@ -5,8 +5,8 @@
 //! unchanged. Leaves to others: history, the mailbox.
 
 use super::commands::state_named;
-use super::{Origin, Place, Plan, Stays, steps};
-use crate::commands::instruction::{BlockIndex, BlockKind};
+use super::{Origin, Place, Plan, Rule, Stays, steps};
+use crate::commands::instruction::{BlockIndex, BlockKind, Instruction};
 use crate::error::ScriptError;
 use crate::program::{Program, WorkerDefinition};
 use crate::semantics::FOURTH;
@@ -57,15 +57,22 @@ pub fn migrate(
         shares_undos: context.semantics >= FOURTH,
         unconverted: unconverted.map_or(&[], |worker| worker.branches.as_slice()),
     };
-    mover.check_guards(worker)?;
+    // A replica that knows only earlier semantics ignores the guards of a plan.
+    let loses_keys = context.semantics >= FOURTH && mover.check_guards(worker)?;
     let (branches, unsettled) = mover.branches(worker)?;
     let is_converted = unsettled.iter().any(|state| state.version.is_some());
     let mut moved = Worker {
         definition: index,
         branches,
-        places: steps::after_moves(&plan.steps, &worker.places),
+        places: steps::after_moves(&plan.steps, &worker.places, context.semantics),
         ..worker.clone()
     };
+    if context.semantics >= FOURTH && outlives_deadline(&moved, definition) {
+        return Err(Stays::Deadline);
+    }
+    if loses_keys {
+        moved.sagas.get_or_insert_default().has_lost_keys = true;
+    }
     let (effects, used) = settle((new, definition), &mut moved, &unsettled, context)?;
     let checked = crate::snapshot::check(&moved, new, context.limits);
     checked.map_err(|error| Stays::Unfit(error.to_string()))?;
@@ -74,6 +81,21 @@ pub fn migrate(
         effects,
         used,
         is_converted,
+    })
+}
+
+/// Whether a call would wait without a timeout for a request that the host stops sending at a deadline.
+fn outlives_deadline(worker: &Worker, definition: &WorkerDefinition) -> bool {
+    worker.branches.iter().any(|branch| {
+        let instruction = definition
+            .code
+            .instructions
+            .get(branch.instruction as usize);
+        let call = branch.asked.call();
+        matches!(
+            instruction,
+            Some(Instruction::ActorCall { timeout: None, .. })
+        ) && call.is_some_and(|call| call.terms.until_ms.is_some())
     })
 }
 
@@ -120,23 +142,30 @@ struct Mover<'a> {
 }
 
 impl Mover<'_> {
-    fn check_guards(&self, worker: &Worker) -> Result<(), Stays> {
+    /// Applies the rules for the places at which a run waits. Returns whether the move loses the key of a request.
+    fn check_guards(&self, worker: &Worker) -> Result<bool, Stays> {
+        let branches = || worker.branches.iter();
+        let has_failed = |attempt: BlockIndex| {
+            let mut open =
+                branches().flat_map(|branch| kept(self.before, &branch.frames, &branch.stack));
+            open.any(|(block, slot)| block == attempt && *slot != Slot::Attempt { failures: 0 })
+        };
+        let has_lost_keys = worker.sagas.iter().any(|sagas| sagas.has_lost_keys);
+        let mut loses_keys = false;
         for guard in &self.plan.guards {
-            let mut branches = worker.branches.iter();
-            let applies = branches.any(|branch| branch.instruction == guard.instruction);
-            let mut open = worker
-                .branches
-                .iter()
-                .flat_map(|branch| kept(self.before, &branch.frames, &branch.stack));
-            if applies
-                && open.any(|(block, slot)| {
-                    block == guard.attempt && *slot != Slot::Attempt { failures: 0 }
-                })
-            {
-                return Err(guard.why.clone());
+            if branches().all(|branch| branch.instruction != guard.instruction) {
+                continue;
+            }
+            match &guard.rule {
+                Rule::NeedsFirstTry(attempt, why) if has_failed(*attempt) => {
+                    return Err(why.clone());
+                }
+                Rule::NeedsKeys if has_lost_keys => return Err(Stays::Attempt),
+                Rule::LosesKeys => loses_keys = true,
+                _ => {}
             }
         }
-        Ok(())
+        Ok(loses_keys)
     }
 
     /// The branches in their new places, and the blocks whose values are still to be made.

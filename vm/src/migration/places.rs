@@ -289,10 +289,9 @@ impl Finder<'_> {
         let blocks = self.blocks(at, instruction)?;
         let comparison = self.comparison((row, at), column, &blocks);
         let guarded = proof::check(&comparison, self.accepted)?.into_iter();
-        guards.extend(guarded.map(|(attempt, why)| Guard {
+        guards.extend(guarded.map(|rule| Guard {
             instruction: at,
-            attempt,
-            why,
+            rule,
         }));
         Ok(Place::Moves {
             instruction,

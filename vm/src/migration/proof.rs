@@ -14,15 +14,11 @@ mod retries;
 mod undos;
 mod view;
 
-use super::{Accepted, Stays};
-use crate::commands::instruction::BlockIndex;
+use super::{Accepted, Rule, Stays};
 pub(super) use view::{Comparison, View};
 
-/// Returns the attempts that must not have failed yet, each with the reason to stay if it has.
-pub(super) fn check(
-    comparison: &Comparison<'_>,
-    accepted: Accepted,
-) -> Result<Vec<(BlockIndex, Stays)>, Stays> {
+/// Returns the rules that remain to be applied to each run.
+pub(super) fn check(comparison: &Comparison<'_>, accepted: Accepted) -> Result<Vec<Rule>, Stays> {
     let matching = moves::Matching::new(comparison);
     if !accepted.order {
         matching.check()?;
@@ -30,8 +26,12 @@ pub(super) fn check(
     if !accepted.undo {
         undos::check(comparison, &matching)?;
     }
-    match accepted.keys {
-        true => Ok(Vec::new()),
-        false => retries::check(comparison, &matching),
+    let mut rules = match accepted.keys {
+        true => Vec::new(),
+        false => retries::check(comparison, &matching)?,
+    };
+    if retries::loses_keys(comparison, &matching) {
+        rules.push(Rule::LosesKeys);
     }
+    Ok(rules)
 }

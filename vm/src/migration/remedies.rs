@@ -38,6 +38,7 @@ impl Plan {
                 "deploy again when the attempt is over; if the request may be repeated: --accept keys"
             }
             Stays::UndoNotRecorded(_) => "if these runs need not undo that step: --accept undo",
+            Stays::Deadline => "migrate it again when the call has ended",
             Stays::Inside(_) | Stays::Branches | Stays::Undo => {
                 "deploy again when it is past this wait, or begin it anew: --restart"
             }

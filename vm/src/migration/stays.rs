@@ -77,6 +77,9 @@ pub enum Stays {
         "the undo at {0} is new, and would not undo the step that this run has already performed"
     )]
     UndoNotRecorded(String),
+    /// The call in flight has a timeout, and the new one has none.
+    #[error("its request expires at the old `timeout`, and the new call would wait for ever")]
+    Deadline,
 }
 
 impl Stays {

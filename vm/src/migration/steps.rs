@@ -4,9 +4,12 @@
 //! for what. After it: the moved worker, which asks here. Guarantees: a step that is repeated after a move has the key that
 //! it had; a new one has none that another step had.
 
+use std::collections::BTreeSet;
+
 use super::commands::{Command, Kind};
 use crate::commands::instruction::Instruction;
 use crate::program::WorkerDefinition;
+use crate::semantics::FOURTH;
 use crate::worker::number_of;
 
 /// The mark of a place that only the new script has.
@@ -41,11 +44,17 @@ pub(super) fn find(
 }
 
 /// The same for a worker that has moved before.
-pub(super) fn after_moves(steps: &Steps, before: &Steps) -> Steps {
+pub(super) fn after_moves(steps: &Steps, before: &Steps, semantics: u32) -> Steps {
     let known = |place: u32| number_of(before, place);
+    // A step that an earlier move added may have had the same place then.
+    let mut taken: BTreeSet<u32> = before.iter().map(|(_, number)| *number).collect();
+    let mut unused = |number: u32| match semantics >= FOURTH {
+        true => (number..u32::MAX).find(|number| taken.insert(*number)),
+        false => None,
+    };
     let all = steps.iter().map(|(place, was)| match was & NEW {
         0 => (*place, known(*was)),
-        _ => (*place, *was),
+        _ => (*place, unused(*was).unwrap_or(*was)),
     });
     all.filter(|(place, number)| place != number).collect()
 }

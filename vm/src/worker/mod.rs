@@ -89,11 +89,13 @@ pub struct Worker {
     pub(crate) sagas: Option<Box<SagaRecords>>,
 }
 
-/// What a run keeps about its sagas besides their undos.
+/// What a run keeps about its side effects besides the undos of its sagas.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct SagaRecords {
     pub(crate) renewals: Renewals,
     pub(crate) unresolved: Vec<Unresolved>,
+    /// Whether a migration has changed a request that the run had sent, so that its key cannot be derived again.
+    pub(crate) has_lost_keys: bool,
 }
 
 /// Where a run is in its life.

@@ -215,3 +215,26 @@ fn a_remedy_suggests_only_pairs_that_help() {
     let doubled = remedy(&lines(&["delay(0)", &wrapped, PACKED, "delay(1)"]));
     assert!(doubled.ends_with("--place 3=3 or --place 3=4"), "{doubled}");
 }
+
+#[test]
+fn a_request_keeps_its_key_only_if_the_waits_after_it_remain() {
+    let charge = "send(Bank, { cents: 5 })";
+    let old = lines(&[charge, "waitFor(m => m === 1)", PACKED]);
+    let new = retried(&[charge, PACKED]);
+    let plan = Plan::new(&program(&old), &program(&new), "W", Accepted::default()).unwrap();
+    let waits = plan.waits(&program(&old), &program(&new));
+    assert_eq!(waits.last().unwrap().1, Err(Stays::Attempt));
+}
+
+#[test]
+fn a_plan_for_semantics_3_has_only_reasons_that_those_nodes_can_decode() {
+    let old = program(&retried(&["send(Bank, { cents: 5 })", PACKED]));
+    let new = program(&retried(&["send(Bank, { cents: 6 })", PACKED]));
+    let plan = Plan::new(&old, &new, "W", Accepted::default()).unwrap();
+    let reason = |semantics| {
+        let waits = plan.clone().for_semantics(semantics).waits(&old, &new);
+        waits.last().unwrap().1.clone().unwrap_err()
+    };
+    assert!(matches!(reason(4), Stays::NewKey { .. }));
+    assert_eq!(reason(3), Stays::Failed(reason(4).to_string()));
+}

@@ -8,8 +8,8 @@ use std::ops::Range;
 use super::moves::Matching;
 use super::view::{Comparison, View};
 use crate::commands::instruction::{BlockIndex, BlockKind};
-use crate::migration::Stays;
 use crate::migration::commands::Kind;
+use crate::migration::{Rule, Stays};
 
 /// An open attempt of the new program that may run its commands again.
 #[derive(Clone, Copy)]
@@ -22,7 +22,7 @@ struct Retry {
 pub(super) fn check(
     comparison: &Comparison<'_>,
     matching: &Matching<'_>,
-) -> Result<Vec<(BlockIndex, Stays)>, Stays> {
+) -> Result<Vec<Rule>, Stays> {
     let Comparison { old, new, .. } = comparison;
     let open = new.open.iter().map(|(block, was)| Retry {
         block: *block,
@@ -51,8 +51,14 @@ pub(super) fn check(
                 if !keeps_key(comparison, (was, is), *retry) {
                     return Err(new_key());
                 }
-                if retry.old.is_none() && !can_find_key(new, is, retry.block) {
+                if retry.old.is_some() {
+                    continue;
+                }
+                if !can_find_key(new, is, retry.block) || has_lost_message(comparison, (was, is)) {
                     return Err(Stays::Attempt);
+                }
+                if !guards.contains(&Rule::NeedsKeys) {
+                    guards.push(Rule::NeedsKeys);
                 }
             }
             // A pending request has been sent too if an earlier try got further than this one.
@@ -68,16 +74,52 @@ pub(super) fn check(
                     block: *block,
                     old: *old,
                 };
-                let is_guarded = guards.iter().any(|(guarded, _)| *guarded == attempt);
+                let is_guarded = guards.iter().any(
+                    |rule| matches!(rule, Rule::NeedsFirstTry(guarded, _) if *guarded == attempt),
+                );
                 if !is_guarded
                     && !blocks.any(|block| keeps_key(comparison, (was, is), retry(block)))
                 {
-                    guards.push((attempt, new_key()));
+                    guards.push(Rule::NeedsFirstTry(attempt, new_key()));
                 }
             }
         }
     }
     Ok(guards)
+}
+
+/// Whether a request that may have been sent would get another key if a later migration put an `attempt` around it. That
+/// migration sees only the new program.
+pub(super) fn loses_keys(comparison: &Comparison<'_>, matching: &Matching<'_>) -> bool {
+    let Comparison { old, new, .. } = comparison;
+    let is_kept = |was: usize, is: usize| {
+        let (before, after) = (&old.commands[was], &new.commands[is]);
+        if before.key.is_some() || after.key.is_some() {
+            return before.key == after.key;
+        }
+        let has_same_inputs =
+            || changes(old, 0..was) == changes(new, 0..is) && !comparison.converts_state;
+        is_same_request(comparison, (was, is))
+            && !has_lost_message(comparison, (was, is))
+            && (after.is_constant || has_same_inputs())
+    };
+    let may_be_sent = |was: &usize| {
+        let mut open = old.open.iter();
+        *was <= old.position || open.any(|(block, _)| old.may_have_run(*was, *block))
+    };
+    let requests = (0..old.commands.len()).filter(|was| old.commands[*was].asks);
+    requests.filter(may_be_sent).any(|was| {
+        let mut successors = matching.successors(was).into_iter();
+        successors.any(|is| !is_kept(was, is))
+    })
+}
+
+/// Whether the run has received a message since a request, at a wait that the new program does not have.
+fn has_lost_message(
+    Comparison { old, new, .. }: &Comparison<'_>,
+    (was, is): (usize, usize),
+) -> bool {
+    count(old, was..old.position, &[Kind::Await]) > count(new, is..new.position, &[Kind::Await])
 }
 
 fn is_retried(view: &View<'_>, block: BlockIndex) -> bool {
@@ -103,9 +145,7 @@ fn is_renewed(
 }
 
 fn keeps_key(comparison: &Comparison<'_>, (was, is): (usize, usize), retry: Retry) -> bool {
-    let Comparison {
-        old, new, pairs, ..
-    } = comparison;
+    let Comparison { old, new, .. } = comparison;
     let (before, after) = (&old.commands[was], &new.commands[is]);
     if before.key.is_some() || after.key.is_some() {
         return before.key == after.key;
@@ -121,6 +161,15 @@ fn keeps_key(comparison: &Comparison<'_>, (was, is): (usize, usize), retry: Retr
     if messages > 0 {
         return true;
     }
+    is_same_request(comparison, (was, is))
+        && (after.is_constant || has_same_inputs(comparison, (was, is), retry))
+}
+
+/// Whether a request has kept its text, its place and the loops around it.
+fn is_same_request(comparison: &Comparison<'_>, (was, is): (usize, usize)) -> bool {
+    let Comparison {
+        old, new, pairs, ..
+    } = comparison;
     let old_loops = loops(old, was)
         .into_iter()
         .map(|index| (pairs[index], &old.commands[index].own));
@@ -128,19 +177,20 @@ fn keeps_key(comparison: &Comparison<'_>, (was, is): (usize, usize), retry: Retr
         .into_iter()
         .map(|index| (Some(index), &new.commands[index].own));
     pairs[was] == Some(is)
-        && before.request == after.request
+        && old.commands[was].request == new.commands[is].request
         && old_loops.eq(new_loops)
-        && (after.is_constant || has_same_inputs(comparison, (was, is), retry))
+}
+
+/// The commands that give states their values.
+fn changes<'a>(view: &View<'a>, range: Range<usize>) -> Vec<&'a str> {
+    let commands = view.commands[range].iter();
+    let changes = commands.filter(|command| matches!(command.kind, Kind::State | Kind::Update));
+    changes.map(|command| command.own.as_str()).collect()
 }
 
 /// Whether the states that a request may read get the same values in a retry.
 fn has_same_inputs(comparison: &Comparison<'_>, (was, is): (usize, usize), retry: Retry) -> bool {
     let Comparison { old, new, .. } = comparison;
-    let changes = |view: &View<'_>, range: Range<usize>| -> Vec<String> {
-        let commands = view.commands[range].iter();
-        let changes = commands.filter(|command| matches!(command.kind, Kind::State | Kind::Update));
-        changes.map(|command| command.own.clone()).collect()
-    };
     let now = changes(new, new.inside(retry.block).start..is);
     let has_same_changes = match retry.old {
         Some(attempt) => changes(old, old.inside(attempt).start..was) == now,

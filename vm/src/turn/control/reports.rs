@@ -6,7 +6,7 @@ use crate::data::{Data, ErrorData};
 use crate::error::ScriptError;
 use crate::semantics::FOURTH;
 use crate::turn::Note;
-use crate::worker::{Site, StepKey, Unresolved, UnresolvedKind};
+use crate::worker::{Site, StepKey, Unresolved, UnresolvedKind, Wait};
 
 impl<'a> Run<'a> {
     /// Whether the saga rules of semantics version 4 apply.
@@ -24,8 +24,15 @@ impl<'a> Run<'a> {
 
     pub(super) fn report(&mut self, entry: Option<Unresolved>) {
         if self.tracks_sagas() {
+            let entry = entry.filter(|entry| !self.has_undo_for(entry.key));
             self.reports.extend(entry);
         }
+    }
+
+    /// Whether an earlier try of a request has succeeded and recorded its undo, so that a repetition leaves no doubt.
+    fn has_undo_for(&self, key: Option<StepKey>) -> bool {
+        let mut undos = self.next.branches.iter().flat_map(|branch| &branch.undos);
+        key.is_some() && undos.any(|undo| undo.key == key)
     }
 
     /// Reports a waiting branch that is given up. Outside sagas, only a cancellation makes an open call worth a report.
@@ -48,8 +55,11 @@ impl<'a> Run<'a> {
     /// The call of the current branch has its reply or its final error.
     pub(super) fn report_answer(&mut self, answer: &Data) {
         let key = self.branch().asked.call().map(|call| call.terms.key);
+        // A refusal answers one attempt. Another attempt of the call may still take effect.
+        let was_repeated =
+            matches!(&self.branch().wait, Wait::Reply { call, .. } if call.attempts > 1);
         match answer {
-            Data::Error(error) if !is_definite(error) => {
+            Data::Error(error) if was_repeated || !is_definite(error) => {
                 self.report_unanswered("got no definite answer");
             }
             _ if key.is_some() => self.resolve(|entry| entry.key == key),

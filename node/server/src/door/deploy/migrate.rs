@@ -159,8 +159,12 @@ impl Door {
             return Ok(None);
         }
         check_placed(&olds, name.name(), &wishes.placed)?;
+        let semantics = match self.follows(vm::semantics::FOURTH) {
+            true => vm::semantics::FOURTH,
+            false => vm::semantics::THIRD,
+        };
         let ways = olds.into_iter().map(|(program, old)| {
-            let plan = plan(&old, new, name.name(), wishes)?;
+            let plan = plan(&old, new, name.name(), wishes)?.for_semantics(semantics);
             Ok((program, Way { old, plan }))
         });
         let ways: Ways = ways.collect::<Result<_, DoorError>>()?;
