@@ -1,7 +1,7 @@
 //! New idempotency keys for the steps of a saga that has been undone, for when an `attempt` runs it again.
 
 use super::Run;
-use crate::commands::instruction::{BlockIndex, Instruction};
+use crate::commands::instruction::BlockIndex;
 use crate::error::ScriptError;
 use crate::worker::{
     Renewals, SagaRecords, Scope, Slot, StepKey, item_of, number_of, renewed_key, scope_of,
@@ -20,16 +20,11 @@ impl Run<'_> {
         }
         if self.tracks_sagas() {
             let block = self.block(saga)?;
-            let requests =
-                self.definition
-                    .code
-                    .range(block.start..block.end)
-                    .filter(|(_, instruction)| {
-                        matches!(
-                            instruction,
-                            Instruction::ActorSend { .. } | Instruction::ActorCall { .. }
-                        )
-                    });
+            // Only requests keep their place numbers in a migration. The number of another message may be that of a request.
+            let instructions = self.definition.code.range(block.start..block.end);
+            let requests = instructions.filter(|(_, instruction)| {
+                self.program.may_ask_service(self.definition, instruction)
+            });
             let places: Vec<u32> = requests.map(|(at, _)| number_of(self.places, at)).collect();
             let scope = self.scopes(block.base as usize).pop().unwrap_or_default();
             if self.sagas_mut().renewals.renew(&places, scope) {
