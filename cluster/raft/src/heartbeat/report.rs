@@ -80,11 +80,11 @@ pub struct Report {
 /// Follows a [`Report`] in the same message. Releases that do not know it ignore the trailing bytes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Health {
-    /// What the node's cluster holds.
+    /// The contents of the node's cluster.
     pub weight: Weight,
     /// The groups whose replica on this node is damaged, stopped or being rebuilt.
     pub damaged: Vec<u32>,
-    /// What is wrong on this node.
+    /// The problems of this node.
     pub problems: Vec<Problem>,
 }
 

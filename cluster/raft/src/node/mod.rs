@@ -284,7 +284,7 @@ impl Groups {
         overview.repairs.statistics(&overview.groups())
     }
 
-    /// What is wrong on this node.
+    /// The problems of this node.
     #[must_use]
     pub fn problems(&self) -> Vec<Problem> {
         self.inner.parts.overview.health().problems

@@ -46,7 +46,7 @@ impl SystemGroup {
     }
 }
 
-/// Begins anew as a learner wherever a newer incarnation is heard of, and rebuilds a damaged replica, for as long as
+/// Restarts as a learner when a newer incarnation is reported, and rebuilds a damaged replica, for as long as
 /// this node runs.
 pub(crate) async fn follow(system: Arc<SystemGroup>, router: Arc<Router>) {
     let board = &router.board;

@@ -42,7 +42,7 @@ struct Repair {
     cause: String,
 }
 
-/// What has to survive the removal of a replica's log.
+/// The data that must survive the removal of a replica's log.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct Discard {
     pub(crate) vote: Option<WireVote>,
@@ -201,7 +201,7 @@ impl Repairs {
         Ok(())
     }
 
-    /// What to keep, if the replica still has to discard its state and its log.
+    /// The data to keep, if the replica still has to discard its state and its log.
     pub(crate) fn pending_discard(&self, replica: ReplicaAddress) -> Option<Discard> {
         self.state().of(replica)?.discard
     }

@@ -49,7 +49,7 @@ impl Router {
         self.open.system()
     }
 
-    /// What this node's cluster holds, as far as this node knows.
+    /// The contents of this node's cluster, as far as this node knows.
     pub(crate) fn weight(&self) -> Weight {
         // Raft knows the members before the state does.
         let members = self.system().map_or(0, |one| one.group.members().1.len());

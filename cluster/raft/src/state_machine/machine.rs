@@ -59,7 +59,7 @@ pub enum Background {
     Pruning,
 }
 
-/// What it took to apply an entry on this node.
+/// The cost of applying an entry on this node.
 #[derive(Clone, Copy, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct Cost {
     /// Time, in nanoseconds.

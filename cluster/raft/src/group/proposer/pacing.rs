@@ -36,7 +36,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// What the groups of a node share.
+/// The limits on background work that all groups of a node share.
 pub struct Pacer {
     backlogs: Semaphore,
     maintenance: Semaphore,

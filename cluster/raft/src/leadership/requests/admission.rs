@@ -23,7 +23,7 @@ pub(super) enum Rejection {
 }
 
 impl Rejection {
-    /// What the shard has to record so that it drops the request.
+    /// The record that makes the shard drop the request.
     pub(super) fn word(&self, request: &Dispatch) -> Option<Word> {
         matches!(self, Rejection::Expired).then(|| Word::Silence {
             attempt: request.attempt,
