@@ -2,7 +2,7 @@
 //! shard or across several, durable-style adds, each an entry of its own or batched, and how fast the
 //! history of a worker is read and run again. Prints turns a second, and the bytes of all that was written for one.
 //!
-//! `cargo run --release -p cluster --example hops -- [inside|across|adds|replay] [TIMES]`
+//! `cargo run --release -p troupe-cluster --example hops -- [inside|across|adds|replay] [TIMES]`
 
 #![allow(
     clippy::unwrap_used,

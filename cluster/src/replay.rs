@@ -306,7 +306,9 @@ fn repeat(
     for semantics in (vm::semantics::OLDEST..vm::semantics::LATEST).rev() {
         let context = Context {
             // The first version gave a turn no `input`.
-            input: context.input.filter(|_| semantics >= vm::semantics::SECOND),
+            input: context
+                .input
+                .filter(|_| vm::semantics::has_step_keys(semantics)),
             semantics,
             ..context
         };

@@ -6,7 +6,7 @@
 #   TROUPE_BENCH_PEER=DIR tests/bench/all.sh   also side by side with the peer whose harness is in DIR
 #
 # Sections: one-node three-nodes secured start idle failover overload curves million machine peer (the last two are not part of
-# "every section": `machine` is `cargo bench -p compiler`, `peer` needs TROUPE_BENCH_PEER, as root). Tables go to
+# "every section": `machine` is `cargo bench -p troupe-compiler`, `peer` needs TROUPE_BENCH_PEER, as root). Tables go to
 # standard output, what is going on to standard error. SECONDS_EACH (3), ROUNDS (3), KILLS (20).
 
 set -euo pipefail
@@ -110,7 +110,7 @@ million() {
 
 machine() {
   printf '\n### The machine\n\n```\n'
-  cargo bench -p compiler -- turns lambdas state memory
+  cargo bench -p troupe-compiler -- turns lambdas state memory
   printf '```\n'
 }
 

@@ -1,28 +1,109 @@
-//! The version of what scripts mean: the engine, what a shard does around its turns, limits and hashes. Replicas that
-//! differ in any of it compute different states from the same log.
-//! Before and after it: nothing; the cluster keeps the version that is in force, each shard follows it from one entry of
-//! its log on (`cluster`, `Follow`), and nodes say which they support.
-//! Guarantees: a change of what a shard computes from a log raises `LATEST`, and what earlier versions did is still done
-//! below it; what is older than `OLDEST` is not run any more. Leaves to others: agreeing on one (`cluster::system`).
+//! Semantics versions. A version fixes what a shard computes from its log: script behaviour, limits, hashes and stored
+//! error messages. Replicas that disagreed on any of these would diverge.
 //!
-//! | version | what it changed |
-//! | --- | --- |
-//! | 1 | |
-//! | 2 | steps have keys; sends to a service keep their order; daemons outlive their failures; what waits when a run ends begins the next; an instance can be restarted; a replica that comes back to a shard has a number of its own; bodies may be stored compactly; a request that is repeated may have its properties in another order; a parent that watches hears the value of a failure; children may write into its output; running instances can take another program |
-//! | 3 | a shard counts its instances by what they do; history says when a step was taken, so that several shards can be seen at one moment; limits, and the programs of names, are kept with the time since when they hold; the text of a failure is kept up to 1 MiB; a worker hears when its service wants to be asked again; branches that are given up undo what their sagas did; a reply that comes too late ends no row of failures; a worker takes a question that a call repeats once; a message begins one run; a worker that begins anew after failures ends their row by a minute of work; a call hears that its worker gives no reply |
-//! | 4 | undos share values, and unresolved steps are recorded; a rolled-back turn undoes its sagas; a parent waits for the undos of a cancelled child; only undone steps get new keys; ended calls are withdrawn at once, and operators resolve open ones; `idle` considers work in progress; rate limits slide; past times run in order; failures keep their value; `retention` removes replies; backlogs wait in lanes; quotas |
+//! A released version never changes. New behaviour gets a predicate under [`LATEST`], and the old behaviour remains for
+//! log entries written under earlier versions. The system group agrees on the active version, and each shard switches
+//! to it at a `Follow` entry in its own log.
 
-/// The newest version that this program runs.
-pub const LATEST: u32 = FOURTH;
+/// The newest version that this binary supports.
+pub const LATEST: u32 = 4;
 
-/// The fourth version.
-pub const FOURTH: u32 = 4;
-
-/// The third version, for code that does what came with it.
-pub const THIRD: u32 = 3;
-
-/// The second version, for code that does what came with it.
-pub const SECOND: u32 = 2;
-
-/// The oldest version that this program runs still.
+/// The oldest version that this binary supports.
 pub const OLDEST: u32 = 1;
+
+macro_rules! predicates {
+    ($($since:literal => { $($(#[$doc:meta])* $name:ident,)* })*) => {
+        $($(
+            $(#[$doc])*
+            #[must_use]
+            pub const fn $name(version: u32) -> bool {
+                version >= $since
+            }
+        )*)*
+    };
+}
+
+predicates! {
+    2 => {
+        /// Each turn has an input number, from which the idempotency keys of its steps derive.
+        has_step_keys,
+        /// Children can write to their parent's output stream.
+        shares_output_with_children,
+        /// The error for an unknown reactive function quotes its name.
+        quotes_source_names,
+        /// A watching parent receives the value with which its child failed.
+        notifies_parent_of_failure_value,
+        /// Queued messages and daemon state carry over to the next run, and an instance can be restarted.
+        continues_in_next_run,
+        /// Service requests are stored one by one and sent in order, instead of in one queue per service.
+        dispatches_requests,
+        /// A replica that returns to a shard gets a new raft id.
+        numbers_replicas,
+        /// A send can require an existing run, and a kill can run undos.
+        has_conditional_commands,
+        /// A large message body can be stored in a compact encoding.
+        compacts_bodies,
+        /// The fingerprint of an idempotent request ignores the order of properties.
+        sorts_request_properties,
+    }
+    3 => {
+        /// A shard counts and lists its instances by status.
+        counts_instances,
+        /// History records when each step ran, and since when limits and programs apply.
+        timestamps_history,
+        /// A history step is truncated so that the store accepts it.
+        bounds_steps,
+        /// A migration stops once a later deploy has replaced its target program.
+        skips_superseded_migrations,
+        /// A worker processes a retried call once.
+        deduplicates_calls,
+        /// A call fails if the called worker will never reply.
+        reports_missing_replies,
+        /// The retry delay and retryability that a service reports affect the caller.
+        exposes_retry_hints,
+        /// A service can reply through a webhook, or after its request has ended.
+        accepts_posted_replies,
+        /// After a backoff, pending replies are retried before pending timers.
+        retries_replies_before_timers,
+        /// Only real progress resets the failure count: a late reply or a short-lived restart does not.
+        resets_failures_after_progress,
+        /// A queued message starts at most one run.
+        starts_one_run_per_message,
+        /// A restart restores the state of a killed or cancelled run.
+        restarts_killed_runs_with_state,
+        /// Abandoned and cancelled branches undo their sagas, and a cancelled run withdraws its calls.
+        undoes_abandoned_branches,
+        /// Operators can pause, resume and trigger schedules.
+        controls_schedules,
+        /// Nodes answer queries about the next timer and the deferred messages of an instance.
+        exposes_waits,
+    }
+    4 => {
+        /// Undos share values, and a run undoes each completed saga step or reports it as unresolved.
+        tracks_sagas,
+        /// A migration checks that no step loses its idempotency key or its deadline.
+        guards_migrations,
+        /// Ended calls are withdrawn at once, and operators can list and resolve open ones.
+        tracks_calls,
+        /// A stored failure includes the thrown value.
+        stores_failure_values,
+        /// `idle` waits for work in progress, and cancels an unfinished run instead of completing it.
+        idle_considers_work,
+        /// Rate limits count starts in a sliding window.
+        slides_rate_windows,
+        /// Concurrency limiters store which runs hold their slots, for deadlock detection.
+        tracks_slot_holders,
+        /// Catch-up runs of a schedule start in order.
+        orders_scheduled_runs,
+        /// Each time of a schedule either starts a run or is recorded as missed.
+        records_missed_times,
+        /// `retention` also removes replies and the output of earlier runs.
+        prunes_replies,
+        /// A message that a killed instance sent to itself starts no new run.
+        kill_stops_self_sends,
+        /// Backlogs and background work run in slices; workers can be paused, and namespaces have quotas.
+        schedules_fairly,
+        /// Error messages that are stored in history use the current wording.
+        uses_revised_messages,
+    }
+}

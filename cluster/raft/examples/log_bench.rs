@@ -1,6 +1,6 @@
 //! Measures the raft log on a real folder against one bare flushed write at a time on the same
 //! disk: appends a second, flushes, and the time from request to completion. It comes before
-//! nothing and after `Log::start`. Run it with `cargo run --release -p cluster-raft --example
+//! nothing and after `Log::start`. Run it with `cargo run --release -p troupe-cluster-raft --example
 //! log_bench [FOLDER]`; without a folder it works under the current one and cleans up.
 #![allow(clippy::unwrap_used)]
 

@@ -199,7 +199,7 @@ impl Run for ScriptRun {
             },
         };
         if let End::Failed(thrown) | End::Trapped(thrown) = &mut ran.end
-            && context.semantics >= vm::semantics::FOURTH
+            && vm::semantics::stores_failure_values(context.semantics)
         {
             super::exit::keep_value(thrown);
         }

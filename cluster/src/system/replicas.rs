@@ -19,7 +19,7 @@ pub(super) fn count(
     shard: ShardId,
     node: NodeId,
 ) {
-    if state.semantics < vm::semantics::SECOND {
+    if !vm::semantics::numbers_replicas(state.semantics) {
         return;
     }
     let numbers = state.replicas.entry(shard).or_default();

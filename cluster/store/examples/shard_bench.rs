@@ -4,7 +4,7 @@
 //! Before it: a person with a question about growth, who gives a folder on the disk in question.
 //! After it: tables on standard output. Leaves to others: the log, other nodes, HTTP (`troupe bench`).
 //!
-//! `cargo run --release -p cluster-store --example shard_bench -- [FOLDER] [WORKERS…]`
+//! `cargo run --release -p troupe-cluster-store --example shard_bench -- [FOLDER] [WORKERS…]`
 
 #![allow(clippy::unwrap_used)]
 

@@ -4,7 +4,7 @@
 //! Before it: a person with a question about speed, who gives a folder on the disk in question.
 //! After it: a table on standard output. Leaves to others: what a shard does with the store.
 //!
-//! `cargo run --release -p cluster-store --example store_bench -- [FOLDER] [UNITS]`
+//! `cargo run --release -p troupe-cluster-store --example store_bench -- [FOLDER] [UNITS]`
 
 #![allow(clippy::unwrap_used)]
 

@@ -157,7 +157,7 @@ fn say_again(seed: u64, run: &Run) -> String {
     let said = &run.said;
     format!(
         "seed {seed} failed: {said}\nagain, with its events in a file:\n  TROUPE_TEST_SEED={seed} \
-         TROUPE_SIMULATION_TRACE=/tmp/trace-{seed} cargo test -p tests --test cluster_simulation one_seed -- \
+         TROUPE_SIMULATION_TRACE=/tmp/trace-{seed} cargo test -p troupe-tests --test cluster_simulation one_seed -- \
          --nocapture"
     )
 }

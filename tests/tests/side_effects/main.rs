@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 
 use tests::budget::Budget;
 use vm::migration::Accepted;
-use vm::semantics::{LATEST, THIRD};
+use vm::semantics::LATEST;
 
 use trace::Violation;
 use world::{Rules, World};
@@ -132,7 +132,7 @@ fn the_checks_find_the_faults_of_semantics_3() {
         Violation::ParentOvertook,
         Violation::CompletedWhileBusy,
     ];
-    assert_found(THIRD, Accepted::default(), faults);
+    assert_found(3, Accepted::default(), faults);
 }
 
 #[test]

@@ -9,7 +9,7 @@ use cluster::record::InstanceStatus;
 use cluster::replay::Replay;
 use sandbox::{Address, Given, Namespace, Outside, Sandbox, Settings};
 use vm::migration::{Accepted, Plan};
-use vm::semantics::{LATEST, THIRD};
+use vm::semantics::LATEST;
 use vm::{BuildLimits, Data, Intent, Program, Source};
 
 /// Answers at once, except that it refuses requests that contain `refuse` and ignores those that contain `hang`.
@@ -152,13 +152,10 @@ fn an_undo_sees_a_large_state_as_it_was() {
 
 #[test]
 fn history_of_either_semantics_replays_to_the_same_state() {
-    for semantics in [THIRD, LATEST] {
+    for semantics in [3, LATEST] {
         let mut case = Case::start_with(OVER_A_LIST, small_states(semantics));
         case.send(rows());
-        assert_eq!(
-            case.view().status == InstanceStatus::Failed,
-            semantics == THIRD
-        );
+        assert_eq!(case.view().status == InstanceStatus::Failed, semantics == 3);
         let mut replay = Replay::new(
             &script::ScriptEngine,
             case.root.clone(),

@@ -103,7 +103,7 @@ fn run_or_say(seed: u64) -> Report {
         Err(panic) => {
             eprintln!(
                 "seed {seed} failed; again, with its events:\n  TROUPE_SIMULATION_SEED={seed} \
-                 TROUPE_SIMULATION_TRACE=1 cargo test -p tests --test simulation seeds -- --nocapture"
+                 TROUPE_SIMULATION_TRACE=1 cargo test -p troupe-tests --test simulation seeds -- --nocapture"
             );
             std::panic::resume_unwind(panic)
         }

@@ -10,10 +10,8 @@ use serde::Deserialize;
 use crate::sources::{report, root};
 
 /// The crates that others are built from, and which of ours each may name outside its tests.
-const EDGES: [(&str, &[&str]); 18] = [
+const EDGES: [(&str, &[&str]); 16] = [
     ("base2histogram", &[]),
-    ("display-more", &[]),
-    ("regex", &[]),
     ("api", &[]),
     ("namespaces", &[]),
     ("bench", &["api", "namespaces"]),
@@ -112,6 +110,7 @@ struct Metadata {
 
 #[derive(Deserialize)]
 struct Package {
+    #[serde(deserialize_with = "without_prefix")]
     name: String,
     manifest_path: String,
     dependencies: Vec<Dependency>,
@@ -119,10 +118,17 @@ struct Package {
 
 #[derive(Deserialize)]
 struct Dependency {
+    #[serde(deserialize_with = "without_prefix")]
     name: String,
     /// Absent for an ordinary dependency; else `dev` or `build`.
     kind: Option<String>,
     path: Option<String>,
+}
+
+/// Strips `troupe-` from a package name, so that the tables above stay short.
+fn without_prefix<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
+    let name = String::deserialize(deserializer)?;
+    Ok(name.strip_prefix("troupe-").unwrap_or(&name).to_owned())
 }
 
 impl Dependency {

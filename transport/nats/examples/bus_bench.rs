@@ -1,5 +1,5 @@
 //! Measures both adapters of the bus: requests per second and publishes per second.
-//! Run it with `cargo run --release -p transport-nats --example bus_bench -- [nats://HOST:PORT]`;
+//! Run it with `cargo run --release -p troupe-transport-nats --example bus_bench -- [nats://HOST:PORT]`;
 //! without a URL it starts the NATS server that the tests use.
 //! The client library alone is measured too, which shows what the adapter adds.
 //! It prints medians of five runs, and on Linux the CPU time of this process for each message,

@@ -180,7 +180,7 @@ impl Plan {
     /// The plan in a form that every node can read while the cluster runs the given semantics version.
     #[must_use]
     pub fn for_semantics(mut self, semantics: u32) -> Plan {
-        if semantics >= crate::semantics::FOURTH {
+        if crate::semantics::guards_migrations(semantics) {
             return self;
         }
         self.guards.clear();

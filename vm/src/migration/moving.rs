@@ -9,7 +9,6 @@ use super::{Origin, Place, Plan, Rule, Stays, steps};
 use crate::commands::instruction::{BlockIndex, BlockKind, Instruction};
 use crate::error::ScriptError;
 use crate::program::{Program, WorkerDefinition};
-use crate::semantics::FOURTH;
 use crate::turn::control::{End, Run, Unsettled};
 use crate::turn::functions::RunHost;
 use crate::turn::{Effect, TurnContext, Used};
@@ -54,11 +53,12 @@ pub fn migrate(
         old,
         before,
         after: definition,
-        shares_undos: context.semantics >= FOURTH,
+        shares_undos: crate::semantics::guards_migrations(context.semantics),
         unconverted: unconverted.map_or(&[], |worker| worker.branches.as_slice()),
     };
     // A replica that knows only earlier semantics ignores the guards of a plan.
-    let loses_keys = context.semantics >= FOURTH && mover.check_guards(worker)?;
+    let loses_keys =
+        crate::semantics::guards_migrations(context.semantics) && mover.check_guards(worker)?;
     let (branches, unsettled) = mover.branches(worker)?;
     let is_converted = unsettled.iter().any(|state| state.version.is_some());
     let mut moved = Worker {
@@ -67,7 +67,9 @@ pub fn migrate(
         places: steps::after_moves(&plan.steps, &worker.places, context.semantics),
         ..worker.clone()
     };
-    if context.semantics >= FOURTH && outlives_deadline(&moved, definition) {
+    if crate::semantics::guards_migrations(context.semantics)
+        && outlives_deadline(&moved, definition)
+    {
         return Err(Stays::Deadline);
     }
     if loses_keys {

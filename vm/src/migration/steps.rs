@@ -9,7 +9,6 @@ use std::collections::BTreeSet;
 use super::commands::{Command, Kind};
 use crate::commands::instruction::Instruction;
 use crate::program::WorkerDefinition;
-use crate::semantics::FOURTH;
 use crate::worker::number_of;
 
 /// The mark of a place that only the new script has.
@@ -48,7 +47,7 @@ pub(super) fn after_moves(steps: &Steps, before: &Steps, semantics: u32) -> Step
     let known = |place: u32| number_of(before, place);
     // A step that an earlier move added may have had the same place then.
     let mut taken: BTreeSet<u32> = before.iter().map(|(_, number)| *number).collect();
-    let mut unused = |number: u32| match semantics >= FOURTH {
+    let mut unused = |number: u32| match crate::semantics::guards_migrations(semantics) {
         true => (number..u32::MAX).find(|number| taken.insert(*number)),
         false => None,
     };

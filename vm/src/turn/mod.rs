@@ -16,7 +16,6 @@ use crate::limits::Limits;
 use crate::program::Program;
 #[cfg(doc)]
 use crate::reactive::Part;
-use crate::semantics::THIRD;
 use crate::worker::{Branch, CallId, Intent, KeptState, Phase, Target, Worker, awaited};
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
@@ -366,7 +365,8 @@ pub(crate) fn turn_by(
     }
     if let End::Failed(error) = &end {
         // Before version 3 the service of a call went on for a run that was cancelled.
-        let is_over = context.semantics >= THIRD && error.code == CANCELLED;
+        let is_over = crate::semantics::undoes_abandoned_branches(context.semantics)
+            && error.code == CANCELLED;
         let restarts = definition.options.restart.policy == RestartPolicy::OnFailure && !is_over;
         let withdrawn = effects.extract_if(.., |effect| is_over && effect.withdraws());
         let withdrawn: Vec<Effect> = withdrawn.collect();

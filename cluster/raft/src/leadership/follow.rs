@@ -29,7 +29,7 @@ pub(super) async fn run(parts: Arc<DriverParts>) {
 
 /// Background work as it is to be proposed: as a slice, once all members can apply one.
 pub(super) fn background(parts: &DriverParts, command: Command) -> Command {
-    match parts.router.states.borrow().semantics >= vm::semantics::FOURTH {
+    match vm::semantics::schedules_fairly(parts.router.states.borrow().semantics) {
         true => command.sliced(),
         false => command,
     }
@@ -40,7 +40,7 @@ fn owed(parts: &DriverParts, state: &SystemState) -> Result<Vec<Command>, QueryE
     if state.cluster.is_some() && state.semantics > query::semantics(&*parts.reader)? {
         commands.push(Command::Follow(state.semantics));
     }
-    let is_fair = state.cluster.is_some() && state.semantics >= vm::semantics::FOURTH;
+    let is_fair = state.cluster.is_some() && vm::semantics::schedules_fairly(state.semantics);
     if is_fair && query::share(&*parts.reader)? != Some(SHARE_INSTRUCTIONS) {
         commands.push(Command::Share(SHARE_INSTRUCTIONS));
     }

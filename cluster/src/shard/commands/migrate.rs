@@ -27,7 +27,7 @@ impl Workers {
     /// Whether the name serves another program by now. Before version 3 whichever deploy came last to an instance had it.
     fn is_superseded(&mut self, migrate: &Migrate) -> Result<bool, ShardError> {
         let serves = self.outbox.programs.active(&migrate.name);
-        if self.outbox.records.semantics < vm::semantics::THIRD
+        if !vm::semantics::skips_superseded_migrations(self.outbox.records.semantics)
             || serves.is_none_or(|serves| serves == migrate.to)
         {
             return Ok(false);

@@ -18,7 +18,7 @@ impl Records {
         let owner = Address::new(address.namespace().clone(), name, address.key());
         owner
             .ok()
-            .filter(|_| self.semantics >= vm::semantics::SECOND)
+            .filter(|_| vm::semantics::shares_output_with_children(self.semantics))
     }
 }
 

@@ -12,7 +12,7 @@ use crate::shard::Records;
 impl Records {
     /// Notes the limits of turns that hold from now on.
     pub(crate) fn note_limits(&mut self) {
-        if self.semantics >= vm::semantics::THIRD {
+        if vm::semantics::timestamps_history(self.semantics) {
             let record = keys::encode_record(&self.limits.turn);
             self.store.put(&keys::limits_since(self.now_ms), record);
         }
@@ -20,7 +20,7 @@ impl Records {
 
     /// Notes which program serves a name from now on.
     pub(crate) fn note_serving(&mut self, name: &Address, program: Option<ProgramId>) {
-        if self.semantics >= vm::semantics::THIRD {
+        if vm::semantics::timestamps_history(self.semantics) {
             let at = self.tick();
             let record = keys::encode_record(&program);
             self.store.put(&keys::serving_since(name, at), record);

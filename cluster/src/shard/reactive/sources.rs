@@ -427,7 +427,7 @@ impl Records {
             Part::State(_) => Body::from_data(vm::reactive::told_nothing()),
             Part::Result => {
                 // Since version 2 as elsewhere in the language.
-                let name = match self.semantics >= vm::semantics::SECOND {
+                let name = match vm::semantics::quotes_source_names(self.semantics) {
                     true => format!("`{}`", source.name()),
                     false => source.name().to_owned(),
                 };

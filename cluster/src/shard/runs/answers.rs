@@ -41,7 +41,7 @@ impl Workers {
         };
         if instance.record.status != InstanceStatus::Running {
             // That there is no answer is worth nothing where nobody waits for one. Before version 3 it was a dead letter.
-            if self.outbox.records.semantics >= vm::semantics::THIRD
+            if vm::semantics::reports_missing_replies(self.outbox.records.semantics)
                 && matches!(message.body.data(), Ok(Data::Error(_)))
             {
                 self.outbox

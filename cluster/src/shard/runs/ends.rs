@@ -166,7 +166,7 @@ impl Workers {
             facts.is_some_and(|facts| facts.restarts_from_start)
         };
         record.failures > 0
-            && records.semantics >= vm::semantics::THIRD
+            && vm::semantics::resets_failures_after_progress(records.semantics)
             && records.now_ms.saturating_sub(record.started_ms) < SETTLED_MS
             && begins_anew()
     }
@@ -252,7 +252,7 @@ impl Outbox {
         // A result that is too large to travel must not keep the notice from arriving.
         let fits = |result: &&Body| result.bytes().len() <= BODY_BYTES_MAX / 2;
         // Before version 2 it heard of a value only that there was an error.
-        let with_value = self.records.semantics >= vm::semantics::SECOND;
+        let with_value = vm::semantics::notifies_parent_of_failure_value(self.records.semantics);
         let body = match call {
             None => {
                 let error = error.map(|thrown| exit::error(thrown, with_value));

@@ -178,7 +178,7 @@ impl Workers {
         let replies = std::mem::take(&mut instance.record.retry_replies);
         self.outbox.load_run(&mut instance)?;
         // An answer that came in time is worth more than the end of that time. Before version 3 the timers came first.
-        if self.outbox.records.semantics < vm::semantics::THIRD {
+        if !vm::semantics::retries_replies_before_timers(self.outbox.records.semantics) {
             self.release(place, instance, timers)?;
             return self.answer_again(replies);
         }
@@ -245,7 +245,7 @@ impl Records {
             .value
             .as_ref()
             .and_then(|value| value.property("passing"));
-        self.semantics >= vm::semantics::THIRD
+        vm::semantics::exposes_retry_hints(self.semantics)
             && matches!(given.input, TurnInput::Reply { .. })
             && passing == Some(&Data::Boolean(false))
     }

@@ -154,7 +154,7 @@ impl Workers {
         let is_own = message.from.as_ref() == Some(&message.to) && message.hops > 0;
         if !is_own
             || last.status != InstanceStatus::Killed
-            || records.semantics < vm::semantics::FOURTH
+            || !vm::semantics::kill_stops_self_sends(records.semantics)
         {
             return Ok(false);
         }
@@ -282,7 +282,7 @@ impl Records {
 
     /// Before version 3 a message that no run took began one after the other.
     fn begins_once(&self, intent: Intent) -> Intent {
-        match self.semantics >= vm::semantics::THIRD {
+        match vm::semantics::starts_one_run_per_message(self.semantics) {
             true => intent.having_begun(),
             false => intent,
         }

@@ -31,7 +31,7 @@ pub(in crate::shard) struct Left {
 impl Records {
     /// Whether a run leaves anything to the next: since version 2 of what a log means.
     pub(crate) fn leaves_to_next(&self) -> bool {
-        self.semantics >= vm::semantics::SECOND
+        vm::semantics::continues_in_next_run(self.semantics)
     }
 }
 
@@ -49,7 +49,7 @@ impl Outbox {
         let failed = record.status == InstanceStatus::Failed && facts.outlives_failures();
         // Before version 3 nothing brought back the state of a run that was killed or cancelled.
         let is_over = record.status == InstanceStatus::Killed
-            && self.records.semantics < vm::semantics::THIRD;
+            && !vm::semantics::restarts_killed_runs_with_state(self.records.semantics);
         let goes_on = started_by == StartedBy::Restart && !is_over;
         let keeps = failed || goes_on && !facts.restarts_from_start;
         let Some(snapshot) = record.snapshot.clone().filter(|_| keeps) else {

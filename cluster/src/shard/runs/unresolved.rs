@@ -14,7 +14,7 @@ const SENDER_KEY: &str = "~error";
 
 impl Records {
     fn reports_sagas(&self) -> bool {
-        self.semantics >= vm::semantics::FOURTH
+        vm::semantics::tracks_sagas(self.semantics)
     }
 
     /// Whether a run whose turn was rolled back has to undo its sagas before it fails. If the turn ends the run without

@@ -135,7 +135,7 @@ impl Workers {
 impl Records {
     /// Whether requests to services are kept here, and not in the queues of version 1 (`services`).
     pub(crate) fn keeps_requests(&self) -> bool {
-        self.semantics >= vm::semantics::SECOND
+        vm::semantics::dispatches_requests(self.semantics)
     }
 
     fn open_request(&self, id: MessageId) -> Result<Option<RequestRecord>, ShardError> {

@@ -188,7 +188,7 @@ fn read<T: DeserializeOwned>(
 impl Records {
     /// Whether instances are counted.
     pub(crate) fn counts_instances(&self) -> bool {
-        self.semantics >= vm::semantics::THIRD
+        vm::semantics::counts_instances(self.semantics)
     }
 }
 

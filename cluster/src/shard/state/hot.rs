@@ -80,7 +80,7 @@ pub(crate) struct Hot {
 const WEIGHT_ITSELF: usize = size_of::<Instance>() + 512;
 
 /// How many bytes a decoded run takes for each byte of its encoding: 5.4 to 6.1 were measured of small
-/// workers (`cargo bench -p compiler -- memory`), less of long texts.
+/// workers (`cargo bench -p troupe-compiler -- memory`), less of long texts.
 const WEIGHT_OF_RUN_BYTE: usize = 6;
 
 /// About how much memory an instance takes whose record and run have so many bytes.

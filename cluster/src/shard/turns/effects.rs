@@ -92,7 +92,7 @@ impl Workers {
 
 impl Records {
     pub(in crate::shard) fn time_of_turn(&mut self) -> Option<HybridTime> {
-        (self.semantics >= vm::semantics::THIRD).then(|| self.tick())
+        (vm::semantics::timestamps_history(self.semantics)).then(|| self.tick())
     }
 
     fn effect_stamp(&mut self, record: &InstanceRecord, cause: &Stamp, ordinal: u32) -> Stamp {

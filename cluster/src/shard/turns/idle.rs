@@ -140,7 +140,7 @@ impl Workers {
 impl Records {
     /// Before version 4, `idle` completed a run wherever it was.
     fn idle_considers_work(&self) -> bool {
-        self.semantics >= vm::semantics::FOURTH
+        vm::semantics::idle_considers_work(self.semantics)
     }
 }
 

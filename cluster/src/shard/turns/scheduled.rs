@@ -201,7 +201,7 @@ impl Workers {
 
 impl Records {
     fn orders_scheduled_runs(&self) -> bool {
-        self.semantics >= vm::semantics::FOURTH
+        vm::semantics::orders_scheduled_runs(self.semantics)
     }
 
     fn keep_due(&mut self, run: Address, program: ProgramId, time_ms: u64) {

@@ -166,7 +166,8 @@ impl Workers {
         if let Some(open) = open {
             self.outbox.records.refuse_let_go(&instance, open);
         }
-        if ran.late && self.outbox.records.semantics >= vm::semantics::THIRD {
+        if ran.late && vm::semantics::resets_failures_after_progress(self.outbox.records.semantics)
+        {
             // What an earlier run asked for says nothing of how this one does.
             instance.record.failures = failures;
         }
@@ -271,7 +272,7 @@ impl Records {
 
     /// Whether a step is kept so that the store takes it, whatever a script fails or is started with.
     pub(in crate::shard) fn bounds_steps(&self) -> bool {
-        self.semantics >= vm::semantics::THIRD
+        vm::semantics::bounds_steps(self.semantics)
     }
 
     /// Chance of a turn: the entry's, told apart by the step. The engine mixes the run id in.

@@ -12,7 +12,6 @@ use cluster::engine::script;
 use cluster::query::InstanceView;
 use cluster::record::{InstanceStatus, LabelsRecord};
 use sandbox::recording::Place;
-use vm::semantics::THIRD;
 use vm::{Program, Unresolved, Worker, WorkerDefinition};
 
 use super::questions::{LabelsOf, NextTimer};
@@ -107,7 +106,7 @@ impl Door {
 
     /// When the next delay or time limit ends. Nodes of an earlier release do not know the question.
     async fn next_timer(&self, view: &InstanceView) -> Result<Option<u64>, DoorError> {
-        if !self.follows(THIRD) {
+        if !self.supports(vm::semantics::exposes_waits) {
             return Ok(None);
         }
         let shard = self.shard_of(&view.address)?;

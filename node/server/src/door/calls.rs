@@ -13,7 +13,6 @@ use cluster_raft::driver::waiters::Topic;
 use transport::{
     Address, Attribute, HopKind, MessageId, ShardId, Span, SpanSink, Stamp, TraceContext,
 };
-use vm::semantics::SECOND;
 
 use super::repeats::{Order, idempotency, is_reused};
 use super::{Door, DoorError, Listener, unix_nanos};
@@ -114,7 +113,7 @@ impl Door {
     /// # Errors
     /// The shard refuses it, or no leader takes it in time.
     pub async fn send(&self, call: &SendCall) -> Result<Admitted, DoorError> {
-        if call.existing && !self.follows(SECOND) {
+        if call.existing && !self.supports(vm::semantics::has_conditional_commands) {
             return Err(self.not_one_release());
         }
         self.require_receiver(&call.to).await?;
@@ -134,7 +133,7 @@ impl Door {
         let of_shards = usize::try_from(self.limits().message_bytes).unwrap_or(usize::MAX);
         let max = of_shards.min(self.message_bytes_max);
         let mut body = Body::from_data(value.clone());
-        if body.bytes().len() > max && self.follows(SECOND) {
+        if body.bytes().len() > max && self.supports(vm::semantics::compacts_bodies) {
             body = Body::compact(value);
         }
         match body.bytes().len() <= max {
@@ -213,7 +212,7 @@ impl Door {
     /// # Errors
     /// As for [`Door::send`]; `E-unknown-instance` where there is none.
     pub async fn kill(&self, call: &KillCall) -> Result<Admitted, DoorError> {
-        if call.undo && !self.follows(SECOND) {
+        if call.undo && !self.supports(vm::semantics::has_conditional_commands) {
             return Err(self.not_one_release());
         }
         let killed = self.kill_once(call).await;

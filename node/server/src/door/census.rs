@@ -11,7 +11,6 @@ use cluster::query::{InstanceView, Label};
 use cluster::record::{Census, Standing};
 use futures::future::try_join_all;
 use transport::{Address, Namespace, ShardId};
-use vm::semantics::THIRD;
 
 use super::questions::{Counts, Doing, Instances, Labelled};
 use super::{Consistency, Door, DoorError};
@@ -66,7 +65,9 @@ impl Door {
             (found, next)
         };
         let consistency = Consistency::Linearisable;
-        let listed = standing.filter(|standing| standing.is_listed() && self.follows(THIRD));
+        let listed = standing.filter(|standing| {
+            standing.is_listed() && self.supports(vm::semantics::counts_instances)
+        });
         if let Some(standing) = listed {
             let of = wanted.clone();
             let doing = Doing { standing, of };
@@ -85,7 +86,7 @@ impl Door {
         &self,
         namespace: &Namespace,
     ) -> Result<BTreeMap<Address, Census>, DoorError> {
-        if !self.follows(THIRD) {
+        if !self.supports(vm::semantics::counts_instances) {
             return Err(self.not_one_release());
         }
         let shards = self.shards().into_iter();

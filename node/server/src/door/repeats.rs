@@ -7,7 +7,6 @@ use cluster::codes;
 use cluster::command::Idempotency;
 use transport::Address;
 use vm::Data;
-use vm::semantics::SECOND;
 use vm::text::Text;
 
 use super::{Admitted, Delivery, Door, DoorError};
@@ -34,7 +33,7 @@ impl Order {
 impl Door {
     /// How the first attempt of a request counts its properties.
     pub(super) fn order(&self) -> Order {
-        match self.follows(SECOND) {
+        match self.supports(vm::semantics::sorts_request_properties) {
             true => Order::Sorted,
             false => Order::Sent,
         }

@@ -7,7 +7,6 @@ use cluster::record::MissedTimes;
 use futures::future::join_all;
 use transport::{Address, Namespace, ShardId};
 use vm::schedule::{Overlap, Schedule, tick_name};
-use vm::semantics::{FOURTH, THIRD};
 
 use super::questions::{Instance, IsPaused, Missed, ScheduledRun};
 use super::{Consistency, Delivery, Door, DoorError, Shown};
@@ -142,7 +141,7 @@ impl Door {
     }
 
     async fn steer(&self, name: &Address, order: ScheduleOrder) -> Result<(), DoorError> {
-        if !self.follows(THIRD) {
+        if !self.supports(vm::semantics::controls_schedules) {
             return Err(self.not_one_release());
         }
         let door = self.header(None, None)?;
@@ -186,7 +185,7 @@ impl Door {
             }
             _ => None,
         };
-        let missed = match self.follows(FOURTH) {
+        let missed = match self.supports(vm::semantics::records_missed_times) {
             true => self.ask(home, Missed(name.clone()), FRESH).await?,
             false => Vec::new(),
         };

@@ -14,8 +14,8 @@ const PATIENCE: Duration = Duration::from_secs(5);
 
 impl Door {
     /// Whether the cluster follows this version of what scripts mean, so that every member knows what came with it.
-    pub(super) fn follows(&self, version: u32) -> bool {
-        self.system().semantics >= version
+    pub(super) fn supports(&self, feature: fn(u32) -> bool) -> bool {
+        feature(self.system().semantics)
     }
 
     /// Returns once the cluster follows the version of what scripts mean that this node's compiler writes for. A single

@@ -13,7 +13,6 @@ use cluster::record::{InstanceStatus, MessageFate, TurnOutcome, seen_status};
 use cluster_raft::driver::waiters::{News, Topic};
 use tokio::time::Instant;
 use transport::{Address, MessageId, RunId, ShardId};
-use vm::semantics::THIRD;
 
 use super::listen::{Heard, Listener};
 use super::questions::{DeadLetters, Instance, Keeps, Message};
@@ -223,7 +222,7 @@ impl Door {
 
     /// Whether an instance has left its messages for a later wait. Nodes of an earlier release do not know the question.
     async fn keeps(&self, shard: ShardId, instance: &Address) -> Result<bool, DoorError> {
-        if !self.follows(THIRD) {
+        if !self.supports(vm::semantics::exposes_waits) {
             return Ok(false);
         }
         let asked = Keeps(instance.clone());

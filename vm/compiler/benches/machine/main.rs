@@ -1,6 +1,6 @@
 //! Measures the machine on one core, without log or network, and prints tables.
 //!
-//! `cargo bench -p compiler` runs all of it; `cargo bench -p compiler -- lambdas state` only the named tables: `turns`,
+//! `cargo bench -p troupe-compiler` runs all of it; `cargo bench -p troupe-compiler -- lambdas state` only the named tables: `turns`,
 //! `lambdas`, `state`, `memory`; a name of a function measures it alone. Every figure is a median; `measure` says of what. Functions run against
 //! QuickJS, on the same source, in the same process. Memory is allocated by mimalloc, as in the product.
 

@@ -9,7 +9,6 @@ use crate::codes;
 use crate::commands::instruction::{Handle, Instruction, OperandIndex, Retry, Timeout};
 use crate::data::{Address, Data};
 use crate::error::ScriptError;
-use crate::semantics::THIRD;
 use crate::turn::{Effect, Note};
 use crate::worker::{CallId, Intent, PendingCall, Question, Slot, Target, Terms, Wait};
 
@@ -49,7 +48,7 @@ impl Run<'_> {
     /// The number of the next call. It says whether the script says what is done where there is no reply. Where not, the
     /// call waits for a worker that may be mended, and whose dead letter is sent again.
     fn number_of_call(&self, timeout: Option<Timeout>, retry: Option<Retry>) -> u64 {
-        if self.semantics < THIRD {
+        if !crate::semantics::deduplicates_calls(self.semantics) {
             return self.next.calls;
         }
         let says = timeout.is_some_and(|timeout| timeout.otherwise.is_some());
@@ -125,7 +124,8 @@ impl Run<'_> {
 
     /// Keeps that a question is answered: its call would hear if it were not.
     fn note_answer(&mut self, place: usize, intent: Intent) -> Result<(), ScriptError> {
-        let is_answer = self.semantics >= THIRD && matches!(intent, Intent::Answer(_));
+        let is_answer = crate::semantics::reports_missing_replies(self.semantics)
+            && matches!(intent, Intent::Answer(_));
         if is_answer && let Some(Slot::Message { call, .. }) = self.slot_mut(place)? {
             *call = call.map(CallId::answered);
         }

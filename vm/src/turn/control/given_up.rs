@@ -10,7 +10,6 @@ use std::mem;
 use super::{End, Flow, Run};
 use crate::commands::instruction::BlockIndex;
 use crate::error::ScriptError;
-use crate::semantics::THIRD;
 use crate::turn::Note;
 use crate::worker::{Branch, Leaving, Slot, Wait};
 
@@ -32,7 +31,7 @@ impl Run<'_> {
     /// Whether something is to be undone in the branches inside a branch when the current one leaves them. Its own
     /// sagas, and those around it, do not count.
     pub(super) fn leaves_undone(&self, owner: usize) -> bool {
-        if self.semantics < THIRD {
+        if !crate::semantics::undoes_abandoned_branches(self.semantics) {
             return false;
         }
         let leaving = self.chain();
@@ -179,7 +178,7 @@ impl Run<'_> {
 
     /// Has the whole run undo what it did, and end. An end that it is coming to already stands.
     pub(super) fn cancel(&mut self) -> Result<Option<End>, ScriptError> {
-        if self.semantics < THIRD {
+        if !crate::semantics::undoes_abandoned_branches(self.semantics) {
             return self.cancel_innermost();
         }
         self.switch(0)?;

@@ -4,14 +4,13 @@ use super::Run;
 use crate::commands::instruction::BlockIndex;
 use crate::data::{Data, ErrorData};
 use crate::error::ScriptError;
-use crate::semantics::FOURTH;
 use crate::turn::Note;
 use crate::worker::{Site, StepKey, Unresolved, UnresolvedKind, Wait};
 
 impl<'a> Run<'a> {
     /// Whether the saga rules of semantics version 4 apply.
     pub(super) const fn tracks_sagas(&self) -> bool {
-        self.semantics >= FOURTH
+        crate::semantics::tracks_sagas(self.semantics)
     }
 
     pub(super) fn position(&self, at: u32) -> Site<'a> {

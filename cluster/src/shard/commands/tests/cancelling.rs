@@ -102,7 +102,7 @@ fn a_service_is_asked_no_more_for_a_run_that_was_cancelled() {
 export const Order = act((self, { complete }) => waitFor(m => m.go, () => call(Bank, { pay: 1 }, complete)), { key: m => 'a' });
 ";
     let mut bench = bench(script);
-    bench.one(Command::Follow(vm::semantics::THIRD));
+    bench.one(Command::Follow(3));
     say(&mut bench, "Order", r#"{ "go": 1 }"#);
     let asked = |action: &Action| matches!(action, Action::Ask(_));
     assert!(bench.last.actions.iter().any(asked));

@@ -176,7 +176,7 @@ fn work_in_progress_is_not_asked_for_again_until_its_time_is_over() {
 #[test]
 fn a_late_answer_that_comes_again_is_known_from_another_one() {
     let mut bench = with_scripts(CALLER);
-    bench.one(Command::Follow(vm::semantics::THIRD));
+    bench.one(Command::Follow(3));
     let request = call(&mut bench, "Patient/a");
     hear(&mut bench, &request, Word::Working { for_ms: 60_000 });
     for (said, is_taken) in [("true", true), ("true", true), ("false", false)] {
@@ -193,7 +193,7 @@ export const Order = act((self, { complete }) => attempt(
   { retry: { attempts: 2, backoff: 10 } }));
 ";
     let mut bench = with_scripts(ORDER);
-    bench.one(Command::Follow(vm::semantics::THIRD));
+    bench.one(Command::Follow(3));
     let first = call(&mut bench, "Order/a");
     bench.pass(1000);
     bench.pass(10);

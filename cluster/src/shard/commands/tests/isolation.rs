@@ -250,7 +250,7 @@ fn before_version_4_a_loop_revives_its_instance() {
     let mut limits = bench.shard.limits().clone();
     limits.command_instructions = SHARE;
     bench.apply(vec![
-        Command::Follow(vm::semantics::THIRD),
+        Command::Follow(3),
         Command::Configure(Box::new(limits)),
     ]);
     say(&mut bench, "Loop", r#"{"key":"a"}"#);

@@ -95,7 +95,7 @@ fn instances_keep_their_state_and_do_what_the_new_script_says() {
 #[test]
 fn the_last_deploy_decides_which_program_instances_have() {
     let mut bench = bench(COUNTER);
-    bench.one(Command::Follow(vm::semantics::THIRD));
+    bench.one(Command::Follow(3));
     say(&mut bench, "Counter", r#"{ "key": "a", "add": 3 }"#);
     let first = bench.view("Counter/a").unwrap().program;
     let twice = COUNTER.replace("n + m.add", "n + 2 * m.add");
@@ -116,7 +116,7 @@ const Counter = act(() => waitFor(m => m.end));
 export const Parent = act(() => sequence(() => [spawn(Counter), waitFor(m => m.end)]), { daemon: true });
 ";
     let mut bench = bench(parent);
-    bench.one(Command::Follow(vm::semantics::THIRD));
+    bench.one(Command::Follow(3));
     let to = query::active_program(bench.shard.store(), &Namespace::default(), "Parent");
     deploy(&mut bench, "other.js", COUNTER);
     let moved = bench.one(Command::Migrate(Migrate {

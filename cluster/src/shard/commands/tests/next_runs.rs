@@ -119,7 +119,7 @@ export const Hurried = act((self, { fail }) => call(Price, {}, price => fail('to
   { restart: { from: 'start', attempts: 3 } });
 ";
     let mut bench = bench(&[("price.js", source)]);
-    bench.one(Command::Follow(vm::semantics::THIRD));
+    bench.one(Command::Follow(3));
     say(&mut bench, "Hurried/a", "{}");
     for _ in 0..20 {
         bench.pass(60_000);
@@ -147,7 +147,7 @@ export const Hasty = act((self, { complete }) => sequence(() => [call(Till, { pa
 export const Slow = act((self, { outbox }) => sequence(() => [delay(100), send(outbox, 'done')]), { daemon: true, key: m => m.id });
 ";
     let mut bench = bench(&[("till.js", source)]);
-    bench.one(Command::Follow(vm::semantics::THIRD));
+    bench.one(Command::Follow(3));
     for name in ["Hasty", "Slow"] {
         say(&mut bench, name, r#"{ "id": 1 }"#);
     }
@@ -354,13 +354,13 @@ fn a_restart_takes_the_new_script_and_keeps_state_and_mailbox() {
 
 #[test]
 fn a_restart_brings_back_the_state_of_a_run_that_was_killed() {
-    for version in [vm::semantics::SECOND, vm::semantics::THIRD] {
+    for version in [2, 3] {
         let mut bench = bench(&[("purse.js", PURSE)]);
         bench.one(Command::Follow(version));
         say(&mut bench, "Purse/ann", r#"{ "amount": { "cents": 500 } }"#);
         bench.kill("Purse/ann");
         receipt(restart(&mut bench, "Purse/ann"));
-        let kept = version == vm::semantics::THIRD;
+        let kept = version == 3;
         assert_eq!(
             states(&bench, "Purse/ann"),
             [["0", "500"][usize::from(kept)]]

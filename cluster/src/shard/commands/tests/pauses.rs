@@ -121,7 +121,7 @@ fn an_answer_that_came_in_time_is_no_time_out_after_a_pause() {
 export const Till = act(self => whileLoop(() => waitFor(m => m.pay, m => sequence(() => [delay(100), reply(m, 'paid')]))), { daemon: true });
 export const Buy = act((self, { complete }) => call(Till, { pay: 1 }, complete, { timeout: 500, otherwise: complete('late') }));
 ";
-    for version in [vm::semantics::SECOND, vm::semantics::THIRD] {
+    for version in [2, 3] {
         let mut bench = super::scripts::bench(&[("shop.js", SHOP)]);
         bench.one(Command::Follow(version));
         super::scripts::say(&mut bench, "Buy/a", "{}");
@@ -130,7 +130,7 @@ export const Buy = act((self, { complete }) => call(Till, { pay: 1 }, complete, 
         bench.pass(900);
         pause(&mut bench, "Buy/a", false);
         let result = bench.view("Buy/a").unwrap().result.unwrap();
-        let expected = [r#""late""#, r#""paid""#][usize::from(version == vm::semantics::THIRD)];
+        let expected = [r#""late""#, r#""paid""#][usize::from(version == 3)];
         assert_eq!(result.data().unwrap().to_json(), expected);
     }
 }

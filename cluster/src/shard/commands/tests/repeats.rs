@@ -14,7 +14,7 @@ export const Buy = act((self, { complete }) => call(Till, { pay: 100 }, complete
 fn shop(work: &str, answer: &str) -> Bench {
     let source = TILL.replace("WORK", work).replace("ANSWER", answer);
     let mut bench = bench(&[("till.js", &source)]);
-    bench.one(Command::Follow(vm::semantics::THIRD));
+    bench.one(Command::Follow(3));
     bench
 }
 
@@ -65,7 +65,7 @@ export const Ask = act((self, { complete }) => waitFor(m => m.slow, m => call(Jo
   { timeout: 100, otherwise: complete('none'), retry: { attempts: 4, backoff: 50 } })), { key: m => m.slow });
 ";
     let mut bench = bench(&[("job.js", source)]);
-    bench.one(Command::Follow(vm::semantics::THIRD));
+    bench.one(Command::Follow(3));
     let mut begun = 0;
     for (slow, runs) in [(10, 4), (270, 1)] {
         say(&mut bench, "Ask", &format!(r#"{{ "slow": {slow} }}"#));

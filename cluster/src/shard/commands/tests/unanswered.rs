@@ -32,7 +32,7 @@ fn ask(way: &str, till: &str) -> String {
 
 fn shop() -> Bench {
     let mut bench = bench(&[("shop.js", SHOP)]);
-    bench.one(Command::Follow(vm::semantics::THIRD));
+    bench.one(Command::Follow(3));
     bench
 }
 
@@ -70,7 +70,7 @@ fn a_worker_that_goes_on_may_choose_not_to_answer() {
 #[test]
 fn a_call_that_says_nothing_fails_where_no_dead_letter_is_left() {
     let mut bench = bench(&[("shop.js", SHOP), ("plain.js", PLAIN)]);
-    bench.one(Command::Follow(vm::semantics::THIRD));
+    bench.one(Command::Follow(3));
     for (way, status) in [
         ("fails", "failed"),
         ("throws", "running"),
@@ -137,7 +137,7 @@ export const Trip = act((self, { outbox }) => saga(sequence([
 #[test]
 fn what_hears_no_refusal_waits_until_the_worker_is_mended() {
     let mut bench = bench(&[("ways.js", &WAYS.replace("MENDED", "m.no.such"))]);
-    bench.one(Command::Follow(vm::semantics::THIRD));
+    bench.one(Command::Follow(3));
     for name in ["Waits/a", "Again/a", "Tries/a", "Trip/a"] {
         say(&mut bench, name, "{}");
     }

@@ -91,7 +91,7 @@ export const Trip = act((self, { outbox }) => sequence(() => [
 ]));
 ";
     let mut bench = bench(&[("trip.js", TRIP)]);
-    bench.one(Command::Follow(vm::semantics::SECOND));
+    bench.one(Command::Follow(2));
     let ends = [
         (r#""hotel" "over""#, "Trip/before"),
         (r#""hotel" "no hotel" "over""#, "Trip/since"),
@@ -102,7 +102,7 @@ export const Trip = act((self, { outbox }) => sequence(() => [
         bench.pass(50);
         assert_eq!(bench.status(trip), "completed");
         assert_eq!(emitted(&bench, trip).join(" "), expected);
-        bench.one(Command::Follow(vm::semantics::THIRD));
+        bench.one(Command::Follow(3));
     }
     for trip in ["Trip/before", "Trip/since"] {
         let replayed = replay(&bench, trip, "trip.js", TRIP);

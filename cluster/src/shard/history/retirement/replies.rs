@@ -51,7 +51,7 @@ impl Outbox {
 impl Records {
     /// Before version 4, replies and the output of earlier runs outlived the retention.
     pub(super) fn retires_everything(&self) -> bool {
-        self.semantics >= vm::semantics::FOURTH
+        vm::semantics::prunes_replies(self.semantics)
     }
 
     /// Removes at most `most` indexed replies that were given until a time, and returns how many.

@@ -339,12 +339,12 @@ impl Records {
 
     /// Whether rate limits count the starts in a sliding window. A fixed one admits twice the rate around its end.
     fn slides_windows(&self) -> bool {
-        self.semantics >= vm::semantics::FOURTH
+        vm::semantics::slides_rate_windows(self.semantics)
     }
 
     /// Whether the addresses of runs that hold slots are stored, to find deadlocks.
     fn names_holders(&self) -> bool {
-        self.semantics >= vm::semantics::FOURTH
+        vm::semantics::tracks_slot_holders(self.semantics)
     }
 
     fn forget_holder(&mut self, run: &[u8; 16]) {

@@ -30,7 +30,7 @@ pub(in crate::shard) struct Open {
 impl Records {
     /// What a run holds before a turn.
     pub(in crate::shard) fn questions(&self, instance: &Instance) -> Vec<Question> {
-        match self.semantics >= vm::semantics::THIRD {
+        match vm::semantics::reports_missing_replies(self.semantics) {
             true => questions_of(instance),
             false => Vec::new(),
         }
@@ -45,7 +45,7 @@ impl Records {
         given: &Given,
         ran: &Ran,
     ) -> Option<Open> {
-        if self.semantics < vm::semantics::THIRD {
+        if !vm::semantics::reports_missing_replies(self.semantics) {
             return None;
         }
         let (questions, why) = match &ran.end {
@@ -110,7 +110,7 @@ impl Outbox {
         instance: &mut Instance,
         why: &str,
     ) -> Result<(), ShardError> {
-        let tells = self.records.semantics >= vm::semantics::THIRD;
+        let tells = vm::semantics::reports_missing_replies(self.records.semantics);
         if !tells || instance.record.status != InstanceStatus::Running {
             return Ok(());
         }

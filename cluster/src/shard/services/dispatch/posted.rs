@@ -44,7 +44,7 @@ impl Records {
     pub(super) fn prepare_answers(&mut self, service: &str) -> Result<(), QueryError> {
         let key = keys::answers();
         let is_due = BuiltIn::of(service) == Some(BuiltIn::Http)
-            && self.semantics >= vm::semantics::THIRD
+            && vm::semantics::accepts_posted_replies(self.semantics)
             && self.store.get(&key)?.is_none();
         if is_due {
             let secret = blake3::derive_key(USE, &self.entropy);
@@ -56,7 +56,7 @@ impl Records {
 
     /// Lets whoever posts an answer find the request.
     pub(super) fn note_posted(&mut self, request: &RequestRecord) -> Result<(), ShardError> {
-        if self.semantics < vm::semantics::THIRD || !is_posted(&request.message) {
+        if !vm::semantics::accepts_posted_replies(self.semantics) || !is_posted(&request.message) {
             return Ok(());
         }
         let scope = receipts::scope_of_step(step_of(&request.message));
@@ -72,7 +72,7 @@ impl Records {
     ) -> Result<(), ShardError> {
         let is_late =
             matches!(request.place, RequestPlace::Taken(_)) || is_posted(&request.message);
-        if self.semantics < vm::semantics::THIRD || !is_late {
+        if !vm::semantics::accepts_posted_replies(self.semantics) || !is_late {
             return Ok(());
         }
         let id = request.message.stamp.id;

@@ -76,7 +76,7 @@ impl Outbox {
 impl Records {
     /// Whether the shard marks withdrawn calls, and stores the last error of each open one.
     pub(crate) fn tracks_calls(&self) -> bool {
-        self.semantics >= vm::semantics::FOURTH
+        vm::semantics::tracks_calls(self.semantics)
     }
 
     /// The call that a message withdraws from a service, if the shard tracks calls.

@@ -234,7 +234,7 @@ impl Outbox {
         match (asked.intent.asks(), asked.from.clone()) {
             (Some(_), Some(to)) => {
                 // Before version 3 a worker did not hear when its service wants to be asked again.
-                let hears = self.records.semantics >= vm::semantics::THIRD;
+                let hears = vm::semantics::exposes_retry_hints(self.records.semantics);
                 let error = ServiceError {
                     retry_after_ms: error.retry_after_ms.filter(|_| hears),
                     ..error.clone()

@@ -89,7 +89,7 @@ impl Records {
 
     /// Whether every time of a schedule starts a run or is recorded as missed.
     pub(super) fn accounts_for_missed_times(&self) -> bool {
-        self.semantics >= vm::semantics::FOURTH
+        vm::semantics::records_missed_times(self.semantics)
     }
 
     fn keep_missed(&mut self, name: &Address, missed: &[MissedTimes]) {

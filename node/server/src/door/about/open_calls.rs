@@ -15,7 +15,6 @@ use cluster::query::InstanceView;
 use cluster::query::calls::RequestStatus;
 use cluster::record::{HistoryRecord, InstanceStatus, RequestPlace, TurnInput};
 use transport::Address;
-use vm::semantics::FOURTH;
 use vm::{CallId, Data, Worker};
 
 use crate::door::questions::{History, Requests};
@@ -30,7 +29,7 @@ const STEPS_SEARCHED: u64 = 64;
 impl Door {
     /// The open calls of a run, by service and then in the order in which they were made.
     pub(super) async fn open_calls(&self, view: &InstanceView, run: &Worker) -> Vec<CallView> {
-        if !self.follows(FOURTH) {
+        if !self.supports(vm::semantics::tracks_calls) {
             return Vec::new();
         }
         let services = calls_by_service(&view.address, run).into_iter();
@@ -111,7 +110,7 @@ impl Door {
         order: CallOrder,
         delivery: &Delivery,
     ) -> Result<(), DoorError> {
-        if !self.follows(FOURTH) {
+        if !self.supports(vm::semantics::tracks_calls) {
             return Err(self.not_one_release());
         }
         let (call, service) = self.find_call(caller, id).await?;

@@ -159,10 +159,7 @@ impl Door {
             return Ok(None);
         }
         check_placed(&olds, name.name(), &wishes.placed)?;
-        let semantics = match self.follows(vm::semantics::FOURTH) {
-            true => vm::semantics::FOURTH,
-            false => vm::semantics::THIRD,
-        };
+        let semantics = self.system().semantics;
         let ways = olds.into_iter().map(|(program, old)| {
             let plan = plan(&old, new, name.name(), wishes)?.for_semantics(semantics);
             Ok((program, Way { old, plan }))
@@ -243,7 +240,7 @@ impl Door {
                 after,
             });
             // The shard's leader sizes and paces slices.
-            let command = match self.follows(vm::semantics::FOURTH) {
+            let command = match self.supports(vm::semantics::schedules_fairly) {
                 true => command.sliced(),
                 false => command,
             };

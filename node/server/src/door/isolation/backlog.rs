@@ -17,7 +17,7 @@ impl Door {
     /// # Errors
     /// A shard cannot be read, or an upgrade is in progress.
     pub async fn backlogs(&self) -> Result<Vec<BacklogView>, DoorError> {
-        if !self.follows(vm::semantics::FOURTH) {
+        if !self.supports(vm::semantics::schedules_fairly) {
             return Err(self.not_one_release());
         }
         let shards = self.shards().into_iter();

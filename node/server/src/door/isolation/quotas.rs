@@ -74,7 +74,7 @@ impl Door {
         namespace: &Namespace,
         limits: QuotaLimits,
     ) -> Result<(), DoorError> {
-        if !self.follows(vm::semantics::FOURTH) {
+        if !self.supports(vm::semantics::schedules_fairly) {
             return Err(self.not_one_release());
         }
         let QuotaLimits {
@@ -105,7 +105,7 @@ impl Door {
 
     /// The usage of each shard, in the order of the shards.
     async fn usages(&self, namespace: &Namespace) -> Result<Vec<Usage>, DoorError> {
-        if !self.follows(vm::semantics::FOURTH) {
+        if !self.supports(vm::semantics::schedules_fairly) {
             return Err(self.not_one_release());
         }
         let ask = |shard| {

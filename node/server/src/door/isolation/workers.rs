@@ -13,7 +13,6 @@ use cluster::outcome::{Controlled, Outcome};
 use futures::future::try_join_all;
 use tokio::time::Instant;
 use transport::{Address, HybridTime, MessageId, ShardId, Stamp};
-use vm::semantics::FOURTH;
 
 use crate::door::{Door, DoorError};
 
@@ -30,7 +29,7 @@ impl Door {
         name: &Address,
         action: WorkerAction,
     ) -> Result<WorkerActionView, DoorError> {
-        if !self.follows(FOURTH) {
+        if !self.supports(vm::semantics::schedules_fairly) {
             return Err(self.not_one_release());
         }
         self.require_known(name).await?;
@@ -69,7 +68,7 @@ impl Door {
         names: &[Address],
         to: ProgramId,
     ) -> Result<(), DoorError> {
-        if !self.follows(FOURTH) {
+        if !self.supports(vm::semantics::schedules_fairly) {
             return Ok(());
         }
         let operation = self.header(None, None)?.stamp.id;

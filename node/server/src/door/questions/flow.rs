@@ -9,7 +9,6 @@ use cluster::record::{InstanceStatus, MissedTimes};
 use cluster::store::StateRead;
 use serde::{Deserialize, Serialize};
 use transport::Address;
-use vm::semantics::FOURTH;
 
 use super::Question;
 use super::asking::Consistency;
@@ -50,7 +49,9 @@ impl Question for WaitsFor {
 impl Door {
     /// Describes the deadlock that an instance is stuck in. None if there is none, or a shard does not respond in time.
     pub async fn deadlock(&self, view: &InstanceView) -> Option<String> {
-        if view.status != InstanceStatus::Running || !self.follows(FOURTH) {
+        if view.status != InstanceStatus::Running
+            || !self.supports(vm::semantics::tracks_slot_holders)
+        {
             return None;
         }
         let confirmed = async {
