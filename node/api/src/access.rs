@@ -1,13 +1,13 @@
-//! The body of `/v1/whoami`.
+//! The response of `GET /v1/whoami`.
 
 use serde::{Deserialize, Serialize};
 
-/// Who a client is to the cluster.
+/// The identity and permissions of the calling client.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct WhoView {
-    /// Their name; absent where the cluster knows nobody and everybody may do everything.
+    /// The client's name. Absent on an unsecured node, which allows every request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// What they may do.
+    /// The client's permissions, as written in `access.toml`.
     pub may: Vec<String>,
 }

@@ -1,43 +1,43 @@
-//! Bodies that show the open calls of an instance, and that end one.
+//! Types for listing and resolving an instance's open service calls.
 
 use serde::{Deserialize, Serialize};
 
-/// An open call of a service.
+/// A service call that has not received its reply.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct CallView {
-    /// Names the call to `retry`, `answer` and `fail`.
+    /// The call's id, used in the `retry`, `answer` and `fail` routes.
     pub id: String,
-    /// The service.
+    /// The name of the service.
     pub service: String,
     /// `pending`, `backing-off`, `working`, `held`, `no-request` or `unknown`.
     pub status: String,
-    /// Attempts that have failed.
+    /// The number of failed attempts.
     pub attempts: u32,
-    /// Why the latest of them failed.
+    /// The error of the last failed attempt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_error: Option<CallErrorView>,
-    /// When the request is sent again, in milliseconds since 1970.
+    /// The time of the next attempt, in Unix milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_retry_ms: Option<u64>,
-    /// When the request is given up, in milliseconds since 1970.
+    /// The time at which the request expires, in Unix milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_ms: Option<u64>,
-    /// Anything else that keeps the call from being answered.
+    /// Another reason for the missing reply, such as a subject without subscribers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
 }
 
-/// Why an attempt of a call failed.
+/// The error of a failed call attempt.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct CallErrorView {
-    /// When it failed, in milliseconds since 1970.
+    /// The time of the failure, in Unix milliseconds.
     pub at_ms: u64,
-    /// The stable code.
+    /// The stable error code.
     pub code: String,
-    /// The service's status code.
+    /// The status code returned by the service.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub status: Option<u16>,
-    /// What happened.
+    /// The error message.
     pub message: String,
 }
 
@@ -45,7 +45,7 @@ pub struct CallErrorView {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FailCallRequest {
-    /// The message of the error.
+    /// The message of the error that the script receives; at most 1,000 bytes. Default: `an operator ended the call`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
 }

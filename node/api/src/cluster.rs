@@ -1,30 +1,30 @@
-//! The body of `GET /v1/cluster`: who is there, and who holds what.
+//! Types for cluster status and administration (`/v1/cluster`).
 
 use serde::{Deserialize, Serialize};
 
-/// The cluster as the answering node sees it.
+/// The state of the cluster as seen by the responding node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ClusterView {
     /// The cluster's name.
     pub name: String,
     /// The cluster's id.
     pub id: String,
-    /// The node that answered.
+    /// The id of the responding node.
     pub answered_by: u64,
-    /// What the answering node waits for before it serves; none where it does. What else it says is from its
-    /// disk then.
+    /// The reason why the responding node is not serving yet; null if it is serving. If set, the other fields come from
+    /// the node's disk and may be stale.
     #[serde(default)]
     pub waits: Option<String>,
-    /// Whether the answering node was removed from the cluster, and serves no more.
+    /// Whether the responding node was removed from the cluster and no longer serves requests.
     #[serde(default)]
     pub removed: bool,
-    /// Whether the answering node has no connection to the bus: others that it calls silent may be well.
+    /// Whether the responding node is disconnected from the bus. If so, nodes reported as `silent` may be healthy.
     #[serde(default)]
     pub off_bus: bool,
-    /// The version of what scripts mean that is in force.
+    /// The active semantics version, which fixes the behaviour of scripts across releases.
     #[serde(default)]
     pub semantics: u32,
-    /// Replicas that a shard has where there are enough nodes.
+    /// The target number of replicas per shard. Shards have fewer if there are not enough nodes.
     #[serde(default)]
     pub replicas: u32,
     /// All members.
@@ -33,121 +33,122 @@ pub struct ClusterView {
     pub shards: Vec<ShardView>,
 }
 
-/// One member.
+/// A member of the cluster.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct NodeView {
-    /// Its id, made once.
+    /// The node's permanent id.
     pub id: u64,
-    /// Its name.
+    /// The node's name.
     pub name: String,
-    /// The address of its HTTP interface.
+    /// The address of the node's HTTP API.
     pub http: String,
-    /// `live`, `silent` or `draining`.
+    /// `live`, `silent` (no recent heartbeat) or `draining`.
     pub state: String,
-    /// The oldest and the newest version of what scripts mean that its program runs.
+    /// The oldest and the newest semantics version that the node supports.
     #[serde(default)]
     pub semantics: [u32; 2],
-    /// Milliseconds that its clock is ahead of the median of the nodes, where that is known.
+    /// The offset of the node's clock from the median of all nodes, in milliseconds; null if unknown.
     #[serde(default)]
     pub clock_ahead_ms: Option<i64>,
-    /// Whether its clock is so far off that it leads nothing.
+    /// Whether the clock offset is too large for the node to lead shards.
     #[serde(default)]
     pub wrong_clock: bool,
-    /// Shards that it leads.
+    /// The number of shards that the node leads.
     pub leads: u32,
-    /// Shards of which it holds a replica.
+    /// The number of shard replicas on the node.
     pub replicas: u32,
-    /// Messages and other commands in a second, of the shards that it leads, lately.
+    /// The recent rate of messages and other commands per second, summed over the shards that the node leads.
     #[serde(default)]
     pub load: u64,
-    /// What is wrong on it, by its own report. Empty for a silent node.
+    /// The problems that the node reports. Empty for a silent node.
     #[serde(default)]
     pub problems: Vec<NodeProblem>,
 }
 
-/// A problem that a node has found in itself.
+/// A problem reported by a node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct NodeProblem {
     /// `replica`, `disk`, `subscription`, `secrets` or `certificate`. Later releases may add kinds.
     pub kind: String,
-    /// What is wrong.
+    /// A description of the problem.
     pub message: String,
-    /// Whether the affected part still works, or works again.
+    /// Whether this is only a warning: the affected component still works or has recovered.
     pub warning: bool,
 }
 
-/// One shard.
+/// The status of a shard.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ShardView {
-    /// Its number.
+    /// The shard's number.
     pub id: u32,
-    /// Which life of it: the first, and one more for each recovery.
+    /// The shard's incarnation, which increases with each recovery from a lost quorum.
     #[serde(default)]
     pub incarnation: u32,
-    /// The node that leads it, where one does.
+    /// The id of the leader node; null if there is no leader.
     pub leader: Option<u64>,
-    /// The nodes that hold it.
+    /// The ids of the nodes that hold a replica.
     pub replicas: Vec<u64>,
-    /// The last log index applied, on the answering node or as its leader reports it.
+    /// The last applied log index, on the responding node or as reported by the leader.
     pub applied: u64,
-    /// The hash of its state at the last checkpoint, or now where the node holds a replica.
+    /// The hash of the shard's state: current if the responding node holds a replica, otherwise from the last
+    /// checkpoint.
     pub state_hash: String,
-    /// Whether it takes work: not after its replicas were found to differ without a majority.
+    /// Whether the shard has stopped because its replicas diverged and no majority agreed.
     #[serde(default)]
     pub stopped: bool,
-    /// The log index of the last checkpoint that its replicas gave a verdict on.
+    /// The log index of the last checkpoint at which the replicas compared their state.
     #[serde(default)]
     pub agreed: Option<u64>,
-    /// What the majority of the replicas computed there; empty before, and where there was none.
+    /// The majority's state hash at that checkpoint. Empty before the first checkpoint, or if there was no majority.
     #[serde(default)]
     pub agreed_hash: String,
-    /// The nodes whose replica was found to differ from the majority's, until it has begun anew.
+    /// The nodes whose replica diverged from the majority and has not been reset yet.
     #[serde(default)]
     pub fenced: Vec<u64>,
     /// The nodes whose replica is damaged, has stopped or is being rebuilt.
     #[serde(default)]
     pub damaged: Vec<u64>,
-    /// The move of it that is under way.
+    /// A description of the replica move or leadership transfer in progress.
     #[serde(default)]
     pub moving: Option<String>,
-    /// Why it moves.
+    /// The reason for the move.
     #[serde(default)]
     pub reason: Option<String>,
-    /// How much of the log a replica that is added has, of 100.
+    /// The percentage of the log that a newly added replica has received.
     #[serde(default)]
     pub caught_up_percent: Option<u64>,
-    /// Messages and other commands that it took in a second, lately.
+    /// The recent rate of messages and other commands per second.
     #[serde(default)]
     pub load: u64,
-    /// Replicas that catch up with their leader.
+    /// The replicas that lag behind the leader.
     #[serde(default)]
     pub behind: Vec<BehindView>,
-    /// Where it was asked to be, until it is there or the cluster is asked for something else.
+    /// The placement requested by an operator, until it is reached or superseded.
     #[serde(default)]
     pub asked: Option<PlaceView>,
 }
 
-/// A replica that catches up.
+/// A replica that lags behind its leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BehindView {
-    /// The node that holds it.
+    /// The id of the replica's node.
     pub node: u64,
-    /// Entries that it has not applied yet.
+    /// The number of log entries that the replica has not applied yet.
     pub entries: u64,
-    /// Bytes that came so far of a snapshot that it is being sent.
+    /// The bytes received so far, if the replica is receiving a snapshot.
     pub snapshot_bytes: Option<u64>,
 }
 
-/// Where a shard was asked to be.
+/// A requested placement of a shard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlaceView {
-    /// The shard.
+    /// The shard's number.
     pub shard: u32,
-    /// `transfer` or `rebalance`.
+    /// The operation that requested it: `transfer` or `rebalance`.
     pub by: String,
-    /// The node that is to lead it, where that changes.
+    /// The id of the new leader; null if the leader does not change.
     pub leader: Option<u64>,
-    /// The nodes that are to hold it; empty where they do not change.
+    /// The ids of the nodes that will hold replicas; empty if they do not change.
     pub replicas: Vec<u64>,
 }
 
@@ -155,7 +156,7 @@ pub struct PlaceView {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SemanticsRequest {
-    /// The version that is to be in force.
+    /// The semantics version to activate. Every member must support it.
     pub to: u32,
 }
 
@@ -163,7 +164,7 @@ pub struct SemanticsRequest {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TransferRequest {
-    /// Name or id of the node that is to lead.
+    /// The name or id of the new leader.
     pub to: String,
 }
 
@@ -171,42 +172,42 @@ pub struct TransferRequest {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecoverRequest {
-    /// Name or id of the node to go on from.
+    /// The name or id of the node whose replica survives.
     pub from: String,
-    /// Whether to do it, and not only to say what it would mean.
+    /// Whether to perform the recovery. Default: false, which only returns the plan.
     #[serde(default)]
     pub confirmed: bool,
 }
 
-/// What a shard goes on from, and what is left behind.
+/// The plan or result of recovering a shard from a single replica.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct RecoveryView {
-    /// The shard.
+    /// The shard's number.
     pub shard: u32,
-    /// The life that ends.
+    /// The incarnation that the recovery ends.
     pub incarnation: u32,
-    /// Whether it had stopped because its replicas differ.
+    /// Whether the shard had stopped because its replicas diverged.
     pub stopped: bool,
-    /// The replica that it goes on from.
+    /// The surviving replica.
     pub from: ReplicaView,
-    /// The others, as they were heard last.
+    /// The last known status of the other replicas.
     pub others: Vec<ReplicaView>,
-    /// Whether it was done.
+    /// Whether the recovery was performed.
     pub done: bool,
 }
 
-/// A replica, as it was heard last.
+/// The last known status of a replica.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ReplicaView {
-    /// The node that holds it.
+    /// The id of the replica's node.
     pub node: u64,
-    /// How long it has been silent.
+    /// The time since the node's last heartbeat, in milliseconds.
     pub silent_ms: u64,
-    /// Entries applied, all of them committed; none where it was never heard.
+    /// The number of applied entries, all of which are committed; null if the replica never reported.
     pub applied: Option<u64>,
-    /// Entries in its log, whether committed or not.
+    /// The number of entries in the replica's log, including uncommitted ones.
     pub held: Option<u64>,
-    /// Entries that it had applied and that the shard goes on without, where that is known.
+    /// The number of entries applied by this replica that the recovery discards; null if unknown.
     pub lost: Option<u64>,
 }
 
@@ -214,16 +215,16 @@ pub struct ReplicaView {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RebalanceRequest {
-    /// Only say what would move.
+    /// Whether to return the planned moves without performing them. Default: false.
     #[serde(default)]
     pub dry_run: bool,
 }
 
-/// What a rebalance asks for.
+/// The moves planned by a rebalance.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct RebalanceView {
-    /// The shards that are to move.
+    /// The new placement of each shard that moves.
     pub changes: Vec<PlaceView>,
-    /// The cluster as it is.
+    /// The current state of the cluster.
     pub cluster: ClusterView,
 }

@@ -1,67 +1,67 @@
-//! Bodies that show dead letters: messages that could not be handed over, with why.
+//! Types for dead letters: messages that could not be delivered or processed.
 
 use serde::{Deserialize, Serialize};
 
 use super::{ErrorView, JsonText};
 
-/// The body of `GET /v1/dead-letters`.
+/// A page of dead letters.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct DeadLetterPage {
-    /// In the order of shard and number.
+    /// The dead letters, ordered by shard and number.
     pub dead_letters: Vec<DeadLetterView>,
-    /// What `after` takes for the next page; none where this is the last.
+    /// The value of `after` for the next page; absent on the last page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
 }
 
-/// Which dead letters are meant: those for which all that is given holds.
+/// Selects the dead letters that match all given fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DeadLetterFilter {
-    /// For this worker, or this instance of it (`Order/17`).
+    /// The recipient: a worker (`Order`) or an instance (`Order/17`).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
-    /// For this reason, such as `E0330`.
+    /// The error code, such as `E0330`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub code: Option<String>,
-    /// Not older, in milliseconds since 1970.
+    /// The earliest time (inclusive), in Unix milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since_ms: Option<u64>,
-    /// Older, in milliseconds since 1970.
+    /// The latest time (exclusive), in Unix milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub before_ms: Option<u64>,
 }
 
-/// How many dead letters were sent again, or forgotten.
+/// The result of retrying or discarding dead letters in bulk.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct DeadLettersDone {
-    /// How many dead letters it was.
+    /// The number of dead letters that were retried or discarded.
     pub letters: u64,
 }
 
-/// One message that could not be handed over.
+/// A message that could not be delivered or processed.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct DeadLetterView {
-    /// The shard that keeps it.
+    /// The shard that stores the dead letter.
     pub shard: u32,
-    /// Its number there.
+    /// The dead letter's number within the shard.
     pub number: u64,
     /// The message's id.
     pub id: String,
-    /// The sender; none for a client.
+    /// The sender; null if a client sent the message.
     pub from: Option<String>,
-    /// Whom it was for.
+    /// The recipient.
     pub to: String,
-    /// The message itself.
+    /// The message body.
     pub message: JsonText,
-    /// Why it could not be handed over.
+    /// The error that made the message a dead letter.
     pub cause: ErrorView,
-    /// When that was, milliseconds since 1970.
+    /// The time of the error, in Unix milliseconds.
     pub at_ms: u64,
 }
 
 impl DeadLetterView {
-    /// `SHARD/NUMBER`, which names it on the command line.
+    /// Returns `SHARD/NUMBER`, which identifies the dead letter on the command line.
     #[must_use]
     pub fn name(&self) -> String {
         format!("{}/{}", self.shard, self.number)

@@ -1,5 +1,4 @@
-//! Bodies that show instances: their state, history and output. Made by the query handlers from a
-//! linearisable read (or a local one where the client asked for it).
+//! Types for the state, history and output of instances.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +10,8 @@ use super::{CallView, JsonText, ReactiveView};
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StartRequest {
-    /// The key; without one a worker without `key` option gets a fresh key.
+    /// The instance's key. By default, a worker with the `key` option derives it from `message`, a daemon uses
+    /// `default`, and any other worker gets a generated key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
     /// The run's `config`.
@@ -22,99 +22,100 @@ pub struct StartRequest {
     pub message: Option<JsonText>,
 }
 
-/// One instance, whole.
+/// The details of an instance.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct InstanceView {
     /// The worker's name.
     pub name: String,
     /// The instance's key.
     pub key: String,
-    /// The id of its current or last run.
+    /// The id of the current or last run.
     pub run: String,
     /// `waiting`, `paused`, `backing-off`, `completed`, `failed`, `killed` or `cancelled`.
     pub status: String,
-    /// Turns of this run so far.
+    /// The number of the instance's latest step. Each turn is one step.
     pub step: u64,
     /// The values of the open `withState` blocks, outermost first.
     pub state: Vec<JsonText>,
-    /// The names by `as` of these blocks, where one has a name.
+    /// The `as` names of these blocks, with null for an unnamed block.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub state_names: Vec<Option<String>>,
-    /// Messages that wait in the mailbox.
+    /// The number of messages in the mailbox.
     pub mailbox: u64,
-    /// The runs that wait for each other, if it is one of them or waits for them.
+    /// A description of the deadlock that this instance is part of or blocked by.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadlock: Option<String>,
-    /// The content hash of its program.
+    /// The content hash of the instance's program.
     pub program: String,
-    /// The shard that holds it.
+    /// The shard that stores the instance.
     pub shard: u32,
-    /// The node that led the shard when this was read.
+    /// The node that led the shard at the time of the read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
-    /// What `complete` was given.
+    /// The value passed to `complete`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub result: Option<JsonText>,
-    /// Why the run failed, or the last failure of a daemon that went on.
+    /// The error that failed the run, or the last error of a daemon that is still running.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<ErrorView>,
-    /// Whether it undoes what its sagas did.
+    /// Whether the run is undoing (compensating) saga steps.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub undoes: bool,
-    /// The side effects that it has left in doubt. The response to a restart adds those of the replaced run.
+    /// The side effects that the run left unresolved. The response to a restart includes those of the replaced run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unresolved: Vec<UnresolvedView>,
-    /// What it is found by, as the option `labels` of its worker says.
+    /// The searchable labels computed by the worker's `labels` option.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
-    /// Why it has no labels, where the script failed to say them.
+    /// The error, if computing the labels failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub labels_error: Option<String>,
-    /// The line of the script at which it waits.
+    /// The script line at which the run is waiting.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_at: Option<LineView>,
-    /// When its rest, or the next of its delays and time limits ends, milliseconds since 1970.
+    /// The time at which the backoff ends or the next delay or timeout fires, in Unix milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_until_ms: Option<u64>,
-    /// Whose answers it waits for: services, other workers, children. `limit` stands for its place among other runs.
+    /// The services, workers and children from which the run awaits a reply. `limit` means that the run is waiting for
+    /// a slot under its worker's concurrency limit.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub waits_for: Vec<String>,
-    /// Its open calls of services.
+    /// The open service calls.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub calls: Vec<CallView>,
-    /// What a reactive function came to.
+    /// The current result, if the instance is a reactive function.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub computed: Option<ReactiveView>,
-    /// What JSON cannot say of the state: where a `null` is not the script's.
+    /// Notes on state values that JSON cannot represent and that appear as `null`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub remarks: Vec<String>,
 }
 
-/// Side effects of one kind at one line that need attention.
+/// Unresolved side effects of one kind at one script line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnresolvedView {
     /// `undo-failed`, `not-undone`, `interrupted` (a step whose undo was not recorded) or `open-call`.
     pub kind: String,
     /// The line of the step, as `FILE:LINE`.
     pub at: String,
-    /// How many there are.
+    /// The number of such side effects.
     pub count: u64,
-    /// All of it in one sentence, with the error or the target of the call.
+    /// A one-sentence description, including the error or the target of the call.
     pub message: String,
 }
 
 impl UnresolvedView {
-    /// Whether the script has an undo for it.
+    /// Returns whether the script defines an undo for this side effect.
     #[must_use]
     pub fn has_undo(&self) -> bool {
         self.kind != "open-call"
     }
 }
 
-/// What a function of the option `query` says of an instance.
+/// The result of a function in the worker's `query` option.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct QueriedView {
-    /// Its value; none is `undefined`.
+    /// The returned value; absent for `undefined`.
     #[serde(
         default,
         skip_serializing_if = "Option::is_none",
@@ -123,147 +124,147 @@ pub struct QueriedView {
     pub value: Option<JsonText>,
 }
 
-/// A script's error.
+/// A script error.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ErrorView {
-    /// The stable code.
+    /// The stable error code.
     pub code: String,
-    /// What happened.
+    /// The error message.
     pub message: String,
-    /// What `fail` was given, or what was thrown.
+    /// The value that was passed to `fail` or thrown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<JsonText>,
-    /// Where, innermost first.
+    /// The stack trace, innermost frame first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stack: Vec<StackFrame>,
 }
 
-/// One frame of a script stack.
+/// A frame of a script stack trace.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct StackFrame {
-    /// The function's name, or what kind of function it is.
+    /// The function's name, or its kind if it is anonymous.
     pub function: String,
     /// The source file.
     pub file: String,
-    /// The line, from 1.
+    /// The 1-based line number.
     pub line: u32,
-    /// The column, from 1.
+    /// The 1-based column number.
     pub column: u32,
 }
 
-/// One line of a list of instances.
+/// An entry in a list of instances.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct InstanceSummary {
     /// The worker's name.
     pub name: String,
     /// The instance's key.
     pub key: String,
-    /// As in [`InstanceView`].
+    /// `waiting`, `paused`, `backing-off`, `completed`, `failed`, `killed` or `cancelled`.
     pub status: String,
-    /// Turns of this run so far.
+    /// The number of the instance's latest step.
     pub step: u64,
-    /// The shard that holds it.
+    /// The shard that stores the instance.
     pub shard: u32,
 }
 
 /// A page of instances.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct InstancePage {
-    /// In the order of shard, name and key.
+    /// The instances, ordered by shard, name and key.
     pub instances: Vec<InstanceSummary>,
-    /// Give it as `cursor` to get the next page; absent at the end.
+    /// The value of `cursor` for the next page; absent on the last page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
 }
 
-/// How many instances there are.
+/// Instance counts for each worker.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct CountPage {
-    /// In the order of their names.
+    /// The counts, ordered by worker name.
     pub workers: Vec<CountView>,
 }
 
-/// How many instances of a worker do what.
+/// The instance counts of one worker.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct CountView {
     /// The worker's name.
     pub name: String,
-    /// All of them.
+    /// The total number of instances.
     pub instances: u64,
-    /// Those with each status; none without any.
+    /// The number of instances by status. Statuses without instances are omitted.
     pub statuses: BTreeMap<String, u64>,
 }
 
-/// One step of an instance's history.
+/// A step in an instance's history.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct HistoryEvent {
-    /// The turn's number in its run.
+    /// The step number.
     pub step: u64,
-    /// The run it belongs to.
+    /// The id of the run.
     pub run: String,
-    /// The input's time, milliseconds since 1970.
+    /// The time of the input, in Unix milliseconds.
     pub at_ms: u64,
-    /// `start`, `message`, `timer`, …
+    /// The kind of input, such as `start`, `message` or `timer`.
     pub input: String,
-    /// The message's id, where the input has one.
+    /// The message id, if the input has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
-    /// The sender, where there is one.
+    /// The sender, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
-    /// The message itself.
+    /// The message body.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<JsonText>,
-    /// What became of it: `taken`, `dropped`, `failed`, …
+    /// The outcome of the step, such as `taken` (processed), `dropped` or `failed`.
     pub outcome: String,
-    /// Remarks: console output, dropped messages, errors.
+    /// Console output, dropped messages and errors.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
-    /// The hash of the turn's effects, hexadecimal.
+    /// The hash of the turn's effects, in hexadecimal.
     pub effects_hash: String,
 }
 
 /// A page of history.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct HistoryPage {
-    /// Oldest first.
+    /// The steps, oldest first.
     pub events: Vec<HistoryEvent>,
-    /// Give it as `cursor` to get the next page.
+    /// The value of `cursor` for the next page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
 }
 
-/// One message that a root instance put out.
+/// A message that a root instance sent to its outbox.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct OutboxMessage {
-    /// `INCARNATION-NUMBER`: resumes a stream.
+    /// The position in the outbox, as `INCARNATION-NUMBER`. Use it to resume a stream.
     pub id: String,
-    /// When it was sent, milliseconds since 1970.
+    /// The time at which the message was sent, in Unix milliseconds.
     pub at_ms: u64,
-    /// The message's own id.
+    /// The message id.
     pub message_id: String,
-    /// The message.
+    /// The message body.
     pub message: JsonText,
 }
 
-/// A page of an instance's output.
+/// A page of an instance's outbox.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct OutboxPage {
-    /// Oldest first.
+    /// The messages, oldest first.
     pub messages: Vec<OutboxMessage>,
-    /// Give it as `after` to get the next page.
+    /// The value of `after` for the next page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
 }
 
-/// A line of a script.
+/// A location in a script.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LineView {
-    /// The file.
+    /// The source file.
     pub file: String,
-    /// The line, from 1.
+    /// The 1-based line number.
     pub line: u32,
-    /// The column, from 1.
+    /// The 1-based column number.
     pub column: u32,
     /// The text of the line.
     pub text: String,

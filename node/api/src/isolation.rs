@@ -1,15 +1,15 @@
-//! Bodies of the routes that isolate workers: commands for all instances, quotas, and backlogs.
+//! Types for containing a runaway worker: bulk actions, quotas and backlogs.
 
 use serde::{Deserialize, Serialize};
 
 /// The result of pausing, resuming, cancelling or killing all instances of a worker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WorkerActionView {
-    /// The worker.
+    /// The worker's name.
     pub name: String,
-    /// Instances that were changed.
+    /// The number of affected instances.
     pub instances: u64,
-    /// Messages, starts and timers that were queued for it.
+    /// The number of messages, starts and timers that were queued for the worker.
     pub queued: u64,
 }
 
@@ -17,57 +17,58 @@ pub struct WorkerActionView {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct QuotaLimits {
-    /// Running instances.
+    /// The maximum number of running instances.
     pub instances: Option<u64>,
-    /// Turns per second.
+    /// The maximum number of turns per second.
     pub turns_per_second: Option<u64>,
-    /// Stored bytes, before compression and replication.
+    /// The maximum number of stored bytes, before compression and replication.
     pub stored_bytes: Option<u64>,
 }
 
-/// The quota of a namespace, and its usage.
+/// The quota and current usage of a namespace.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QuotaView {
     /// The namespace.
     pub namespace: String,
-    /// Its limits.
+    /// The configured limits.
     pub limits: QuotaLimits,
-    /// Its running instances.
+    /// The number of running instances.
     pub instances: u64,
-    /// Its turns in the last second; counted only if it has a quota.
+    /// The number of turns in the last second; null if the namespace has no quota.
     pub turns_per_second: Option<u64>,
-    /// An estimate of its stored bytes; measured only if they are limited.
+    /// An estimate of the stored bytes; null unless `stored_bytes` is limited.
     pub stored_bytes: Option<u64>,
 }
 
 /// The workers and services that have a backlog or are paused, longest backlog first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BacklogPage {
-    /// One row for each name.
+    /// One entry for each worker or service.
     pub backlogs: Vec<BacklogView>,
 }
 
-/// The work that waits for one name, over all shards.
+/// The pending work of one worker or service, summed over all shards.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BacklogView {
-    /// Its namespace.
+    /// The namespace.
     pub namespace: String,
-    /// The worker or service.
+    /// The name of the worker or service.
     pub name: String,
-    /// Messages, starts and timers that wait for their turn.
+    /// The number of queued messages, starts and timers.
     pub queued: u64,
-    /// Those of them that were queued before a kill or cancel of all instances, and are being discarded.
+    /// The number of queued jobs that are being discarded after all instances were killed or cancelled.
     pub discarding: u64,
-    /// Messages in the mailboxes of its instances.
+    /// The number of messages in the mailboxes of the worker's instances.
     pub mailbox: u64,
-    /// For how long its oldest queue has not been empty, in milliseconds.
+    /// The longest time for which one of the queues has been non-empty, in milliseconds.
     pub age_ms: u64,
-    /// The longest chain of messages, each caused by the one before, that led to a newest queued job.
+    /// The length of the longest causal chain of messages behind the newest job of a queue. A growing value suggests a
+    /// message loop.
     pub chain_hops: u32,
     /// The worker that sent the newest queued message.
     pub sender: Option<String>,
-    /// Whether all its instances are paused.
+    /// Whether all instances of the worker are paused.
     pub paused: bool,
-    /// The quota that holds its work: `turns_per_second` or `stored_bytes`.
+    /// The quota that is throttling the work: `turns_per_second` or `stored_bytes`.
     pub quota: Option<String>,
 }

@@ -1,55 +1,54 @@
-//! Values of workers in the bodies of the interface, as their JSON text.
+//! Script values in request and response bodies, carried as raw JSON.
 //!
-//! Before: a logged value, or what a client typed. After: the body of a request or an answer. Guarantees: the text
-//! passes as it is, whatever it nests and also where a string holds half of a surrogate pair, which JSON writes as an
-//! escape and no Rust string can hold. Leaves to others: what the value means.
+//! The JSON passes through unchanged. This preserves deep nesting and strings with unpaired surrogates, which JSON can
+//! escape but a Rust string cannot hold.
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
 
-/// A value as JSON text.
+/// Any JSON value.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct JsonText(Box<RawValue>);
 
 impl JsonText {
-    /// The text of a value as this program wrote it.
+    /// Wraps JSON that Troupe itself serialized.
     ///
     /// # Panics
-    /// It is no JSON.
+    /// If `written` is not valid JSON.
     #[must_use]
     pub fn of(written: String) -> JsonText {
         let text = RawValue::from_string(written);
-        JsonText(text.expect("a value is written as JSON"))
+        JsonText(text.expect("serialized values are valid JSON"))
     }
 
-    /// The array of some values.
+    /// Returns a JSON array of `items`.
     #[must_use]
     pub fn list(items: &[JsonText]) -> JsonText {
         let items: Vec<&str> = items.iter().map(JsonText::as_str).collect();
         let text = RawValue::from_string(format!("[{}]", items.join(",")));
-        JsonText(text.expect("an array of JSON is JSON"))
+        JsonText(text.expect("an array of JSON values is valid JSON"))
     }
 
-    /// A text that someone wrote.
+    /// Parses untrusted JSON.
     ///
     /// # Errors
-    /// It is no JSON; the error says where.
+    /// If `text` is not valid JSON. The error includes the position.
     pub fn parse(text: &str) -> serde_json::Result<JsonText> {
         serde_json::from_str(text).map(JsonText)
     }
 
-    /// The text.
+    /// Returns the raw JSON.
     #[must_use]
     pub fn as_str(&self) -> &str {
         self.0.get()
     }
 
-    /// What the text says, for who looks inside.
+    /// Deserializes the value.
     ///
     /// # Errors
-    /// It is no `T`, nests deeper than `serde_json` reads, or holds half of a pair.
+    /// If the value is not a `T`, exceeds the nesting limit of `serde_json`, or contains an unpaired surrogate.
     pub fn read<T: DeserializeOwned>(&self) -> serde_json::Result<T> {
         serde_json::from_str(self.as_str())
     }
@@ -69,7 +68,7 @@ impl std::fmt::Display for JsonText {
     }
 }
 
-/// Reads a value that is there, whatever it is: also `null`, which serde takes for none.
+/// Deserializes a present field as `Some`, including `null`, which serde would map to `None`.
 pub(crate) fn present<'de, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<Option<JsonText>, D::Error> {

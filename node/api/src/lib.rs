@@ -1,7 +1,7 @@
-//! The bodies of the HTTP interface, as types. The node's handlers come before them; after them the command line and
-//! the load generator, which are clients of the same interface. They name nothing else of the node, so that a client
-//! compiles without it. What travels between nodes has types of its own in `transport` and `cluster`; nothing here is
-//! ever logged or sent on the bus.
+//! Request and response types of the HTTP API, shared by the server, the CLI and the benchmark.
+//!
+//! This crate depends on no other Troupe crate, so a client compiles without the server. Its types are never written to
+//! the log or exchanged between nodes; `transport` and `cluster` define those formats.
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 

@@ -1,87 +1,89 @@
-//! Bodies about messages: what became of one, and the story that it belongs to.
+//! Types for the status of a message and for its story: all messages that follow from one request.
 
 use serde::{Deserialize, Serialize};
 
 use super::{ErrorView, JsonText};
 
-/// The answer to a message that was sent or a run that was started: it is on a quorum's disks.
+/// The acknowledgement of a message or start. The request is durable on a quorum of replicas.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Accepted {
     /// The message's id.
     pub message: String,
-    /// The trace that it belongs to.
+    /// The trace id.
     pub trace: String,
-    /// `NAME/KEY`, where it is known already: a bare name is routed after it was accepted.
+    /// The receiving instance as `NAME/KEY`, if already known. A message sent to a worker name is routed after it is
+    /// accepted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub instance: Option<String>,
-    /// The run, where one was started.
+    /// The run id, if a run was started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<String>,
-    /// The message that the run was started with, where it was.
+    /// The id of the run's first message, if the start included one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first: Option<String>,
-    /// Whether the idempotency key was known: nothing was applied a second time.
+    /// Whether the idempotency key was already used, so that the request was not applied again.
     #[serde(default)]
     pub duplicate: bool,
-    /// What came of it, where it was waited for or is known already.
+    /// The outcome, if the client waited for it or it is already known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<Outcome>,
-    /// What the end of an instance left undone.
+    /// The work left behind by a kill or cancellation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left: Option<LeftView>,
 }
 
-/// What the end of an instance from outside leaves undone.
+/// The saga steps, children and side effects that a killed or cancelled instance leaves behind.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct LeftView {
-    /// Steps of open sagas that only a failure would have undone.
+    /// The number of steps in open sagas. A cancellation undoes them; a kill does not.
     pub undos: usize,
-    /// Children that it had started, also those that have ended.
+    /// The number of children that the instance started, including ended ones.
     pub children: u64,
-    /// Those of them that are too old to be listed; of these, too, some may go on.
+    /// The number of children that are too old to be listed. Some of them may still be running.
     #[serde(default)]
     pub earlier: u64,
-    /// Those that are cancelled with it, because it waited for their results, as `NAME/KEY`.
+    /// The children that are cancelled too because the instance awaited their results, as `NAME/KEY`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cancelled: Vec<String>,
-    /// The latest of those that go on, as `NAME/KEY`.
+    /// The most recent children that keep running, as `NAME/KEY`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub running: Vec<String>,
-    /// The side effects that a kill leaves in doubt.
+    /// The side effects that a kill leaves unresolved.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unresolved: Vec<super::UnresolvedView>,
 }
 
-/// How a turn or a run ended.
+/// The outcome of a turn or run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Outcome {
-    /// `waiting`, `completed`, `failed`, `killed`, `cancelled` or `dead-letter`.
+    /// `waiting`, `completed`, `failed`, `killed`, `cancelled`, `dropped`, `kept` (left in the mailbox), `dead-letter`,
+    /// or another status.
     pub status: String,
-    /// What `complete` was given.
+    /// The value passed to `complete`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub result: Option<JsonText>,
-    /// Why it failed.
+    /// The error, if the turn or run failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<ErrorView>,
-    /// `SHARD/NUMBER` of the dead letter that it became.
+    /// The resulting dead letter, as `SHARD/NUMBER`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dead_letter: Option<String>,
 }
 
-/// The body of `GET /v1/messages/{id}`.
+/// The status of a message.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct MessageView {
     /// The message's id.
     pub id: String,
     /// `accepted`, `applied`, `dead-letter` or `unknown`.
     pub status: String,
-    /// Where it was applied, and what came of it.
+    /// The instance and step that processed the message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub applied: Option<StoryMessage>,
-    /// What came of it, where that is known.
+    /// The outcome, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<Outcome>,
-    /// What the worker replied, or completed with, where that was waited for; `null` is a reply, too.
+    /// The worker's reply or result, if the client waited for it. `null` is a valid reply.
     #[serde(
         default,
         skip_serializing_if = "Option::is_none",
@@ -90,45 +92,45 @@ pub struct MessageView {
     pub reply: Option<JsonText>,
 }
 
-/// One message of a story.
+/// A message in a story.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct StoryMessage {
-    /// Its id.
+    /// The message id.
     pub id: String,
-    /// The message whose turn sent it.
+    /// The id of the message whose turn sent this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
-    /// Who sent it.
+    /// The sender.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
-    /// The instance that took it.
+    /// The recipient.
     pub to: String,
-    /// The message's `type`, or what kind of input it was.
+    /// The message's `type`, or the kind of input.
     pub kind: String,
-    /// The step of that instance which it caused.
+    /// The recipient's step that processed the message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub step: Option<u64>,
-    /// When it was applied, or since when it waits, milliseconds since 1970.
+    /// The time at which the message was applied, or was queued if it is still pending, in Unix milliseconds.
     pub at_ms: u64,
-    /// The shard that applied it.
+    /// The shard that applied the message.
     pub shard: u32,
-    /// The node that leads that shard now.
+    /// The current leader of that shard.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
-    /// `taken`, `dropped`, `failed`, `dead-letter`, …
+    /// The outcome, such as `taken` (processed), `dropped`, `failed` or `dead-letter`.
     pub outcome: String,
 }
 
-/// The body of `GET /v1/messages/{id}/trace`: the causal tree, as a list.
+/// A story: the causal tree of all messages that follow from one request, flattened into a list.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct StoryView {
-    /// The first message of the story.
+    /// The id of the story's first message.
     pub root: String,
-    /// The trace id, as Jaeger knows it.
+    /// The OpenTelemetry trace id.
     pub trace: String,
-    /// In the order in which they were applied; each names its cause.
+    /// The messages in the order in which they were applied. `cause` links each to its parent.
     pub messages: Vec<StoryMessage>,
-    /// Whether the story is too long for one response, so that `messages` is a part of it.
+    /// Whether `messages` is incomplete because the story is too long for one response.
     #[serde(default)]
     pub truncated: bool,
 }

@@ -1,4 +1,4 @@
-//! Bodies of `…/states` and `…/verification`: what an instance was, computed from its history.
+//! Types for the operations that replay history: past states, verification, recordings, forks and queries.
 
 use std::collections::BTreeMap;
 
@@ -6,285 +6,294 @@ use serde::{Deserialize, Serialize};
 
 use super::{HistoryEvent, JsonText, LineView};
 
-/// A step with what it left.
+/// A history step and the state after it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct PastStep {
-    /// The step, as `history` shows it.
+    /// The history entry of the step.
     pub event: HistoryEvent,
-    /// The values of the open `withState` blocks after it, outermost first. Absent where nothing runs, where the beginning
-    /// of the run is no longer kept, and where `show` was asked for.
+    /// The values of the open `withState` blocks after the step, outermost first. Absent if no run is active, if the
+    /// start of the run is no longer retained, or if `show` was given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state: Option<Vec<JsonText>>,
-    /// What `show` gives for it.
+    /// The value of the `show` expression for this step.
     #[serde(
         default,
         skip_serializing_if = "Option::is_none",
         deserialize_with = "crate::json::present"
     )]
     pub value: Option<JsonText>,
-    /// What `show` threw.
+    /// The error thrown by the `show` expression.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub threw: Option<String>,
 }
 
-/// A page of the past.
+/// A page of past states.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct PastPage {
-    /// Oldest first.
+    /// The steps, oldest first.
     pub steps: Vec<PastStep>,
-    /// Give it as `from` to get the next page.
+    /// The value of `from` for the next page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
-    /// The first step that did not give what was recorded: with other scripts that is what they change, with the recorded
-    /// ones it is a bug, and no later state is shown as true.
+    /// The first step whose replay differs from history. With substituted scripts, this is where they change the
+    /// behaviour. With the recorded scripts it indicates a bug, and later states are unreliable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_difference: Option<u64>,
 }
 
-/// The body of `POST /v1/moments`: several instances at one moment.
+/// The body of `POST /v1/moments`, which reads several instances at the same point in time.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MomentRequest {
-    /// `NAME/KEY` of each.
+    /// The instances, as `NAME/KEY`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub instances: Vec<String>,
-    /// The id of a message: all that took part in what it led to.
+    /// A message id. Adds every instance that processed a message of its story.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub story: Option<String>,
-    /// When: a step of the first instance, a time or a message. As they are without.
+    /// The point in time: a step of the first instance (`41`, or `-3` from the end), a time in Unix milliseconds
+    /// (`@1700000000000`) or a message id. Default: now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<String>,
 }
 
-/// What several instances were.
+/// The states of several instances at the same point in time.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct MomentView {
-    /// In the order in which they were named.
+    /// The instances, in request order.
     pub instances: Vec<StoodView>,
 }
 
-/// An instance at a moment.
+/// The state of an instance at a point in time.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct StoodView {
-    /// `NAME/KEY`.
+    /// The instance, as `NAME/KEY`.
     pub instance: String,
-    /// The last step that it had taken, with its state after it; absent where it began later.
+    /// The last step up to that time, with the resulting state. Absent if the instance started later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last: Option<PastStep>,
 }
 
-/// What came of running the history of an instance again.
+/// The result of replaying an instance's history and comparing it with the recorded results.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct VerificationView {
-    /// Turns that were run again.
+    /// The number of replayed turns.
     pub turns: u64,
-    /// The first step of them; absent where there is none.
+    /// The first replayed step; absent if nothing was replayed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<u64>,
-    /// Whether the history is kept from its first step on.
+    /// Whether the history is retained from step 1.
     pub is_whole: bool,
-    /// The first step that did not give what was recorded.
+    /// The first step whose replay differs from history.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_difference: Option<u64>,
-    /// Whether the state that the history leads to is the present one; absent where the instance went on meanwhile.
+    /// Whether the replayed state equals the current state. Absent if the instance advanced during the replay or has no
+    /// state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub is_present: Option<bool>,
 }
 
-/// What is to be recorded.
+/// Selects the history to export as a recording, which `troupe test` can replay.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordRequest {
-    /// Instances, `NAME/KEY`; their children are recorded with them.
+    /// The instances, as `NAME/KEY`. Their children are recorded too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub instances: Vec<String>,
-    /// A message: all instances that took one of its story are recorded.
+    /// A message id. Records every instance that processed a message of its story.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub story: Option<String>,
-    /// The first moment.
+    /// The start: a step (`41`, or `-3` from the end), a time in Unix milliseconds (`@1700000000000`) or a message id.
+    /// Default: the oldest retained step.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
-    /// The last moment.
+    /// The end, in the same format as `from`. Default: now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<String>,
-    /// Properties whose values are replaced by others of the same shape, such as `email` or `customer.name`.
+    /// The properties to anonymize, such as `email` or `customer.name`. Their values are replaced with others of the
+    /// same shape.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hide: Vec<String>,
 }
 
-/// One step with all that its turn did.
+/// A history step with the details of its turn.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct StepView {
-    /// `NAME/KEY`.
+    /// The instance, as `NAME/KEY`.
     pub instance: String,
-    /// The step, as `history` shows it.
+    /// The history entry of the step.
     pub event: HistoryEvent,
-    /// The last step that there is.
+    /// The number of the instance's latest step.
     pub last: u64,
-    /// What the turn did; absent where no script ran.
+    /// The details of the turn; absent if no script ran.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub turn: Option<TurnView>,
 }
 
-/// What a turn did.
+/// The execution trace of a turn.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct TurnView {
-    /// Where the worker waited before.
+    /// The line at which the run was waiting before the turn.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub began_at: Option<LineView>,
-    /// The values of its open `withState` blocks before, outermost first.
+    /// The values of the open `withState` blocks before the turn, outermost first.
     pub before: Vec<JsonText>,
-    /// The same after it.
+    /// The values of the open `withState` blocks after the turn, outermost first.
     pub after: Vec<JsonText>,
-    /// The commands that it carried out, at most a thousand.
+    /// The executed commands; at most 1,000.
     pub commands: Vec<CommandView>,
-    /// What it sent.
+    /// The messages that the turn sent.
     pub sent: Vec<SentView>,
-    /// Where the worker waits now; absent where the run has ended.
+    /// The line at which the run waits after the turn; absent if the run ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_at: Option<LineView>,
 }
 
-/// A command of a script that was carried out.
+/// An executed script command.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct CommandView {
-    /// Where it stands.
+    /// The command's location.
     pub at: LineView,
-    /// The states after it, where it has changed them.
+    /// The states after the command, if it changed them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state: Option<Vec<JsonText>>,
 }
 
-/// Something that a turn sent.
+/// A message sent by a turn.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SentView {
     /// `send`, `call`, `reply`, `spawn` or `kill`.
     pub kind: String,
-    /// `outbox`, `NAME/KEY`, or a bare name.
+    /// The recipient: `outbox`, `NAME/KEY`, or a worker or service name.
     pub to: String,
-    /// What was said.
+    /// The message body.
     pub message: JsonText,
     /// The file and line of the command.
     pub line: String,
 }
 
-/// What a search for a step has come to.
+/// The result of searching a history for a step.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct FoundView {
-    /// The step; absent where there is none, or none so far.
+    /// The matching step; absent if none has been found.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub step: Option<u64>,
-    /// Where to go on: `from` of a search for the first, `to` of the others.
+    /// The step at which to resume an unfinished search: pass it as `from` when searching for the first match,
+    /// otherwise as `to`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<u64>,
 }
 
-/// What is to be otherwise from a moment on.
+/// Describes a fork: a simulation that continues an instance from a past point with different inputs. It has no effect
+/// on the cluster.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ForkRequest {
-    /// The moment.
+    /// The fork point: a step (`41`, or `-3` from the end), a time in Unix milliseconds (`@1700000000000`) or a message
+    /// id.
     pub at: String,
-    /// Messages that the instance is given then.
+    /// The messages to send to the instance at the fork point.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub messages: Vec<JsonText>,
-    /// What services answer, by their names.
+    /// The simulated reply of each service, by service name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub answers: BTreeMap<String, JsonText>,
-    /// How long it goes on, in milliseconds.
+    /// The duration of the simulation, in milliseconds of virtual time; capped at 30 days.
     pub for_ms: u64,
-    /// Whether what came later from outside comes here too.
+    /// Whether to replay the external inputs that arrived after the fork point. Default: false; implied by `without`
+    /// and `replace`.
     #[serde(default)]
     pub live: bool,
-    /// Later steps whose inputs do not come.
+    /// The later steps whose inputs are omitted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub without: Vec<u64>,
-    /// Later steps, each with the message that it gets instead.
+    /// Replacement messages for later steps, by step number.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub replace: BTreeMap<u64, JsonText>,
 }
 
-/// What came of it, beside what was.
+/// The differences between a fork and the real history.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ForkView {
-    /// The step after which it begins.
+    /// The step after which the fork starts.
     pub step: u64,
-    /// Messages that are the same in both lives.
+    /// The number of messages that are identical in the fork and in history.
     pub same: usize,
-    /// What was sent then, and is not now.
+    /// The messages sent only in the real history.
     pub then: Vec<SaidView>,
-    /// What is sent now, and was not then.
+    /// The messages sent only in the fork.
     pub now: Vec<SaidView>,
-    /// The workers that it took, at the end of both.
+    /// The instances involved, with their final states in the fork and in history.
     pub instances: Vec<ForkedView>,
-    /// Questions that nobody answers here.
+    /// The calls that received no reply in the fork.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unanswered: Vec<SaidView>,
-    /// Why the result may be incomplete or wrong, and which of the requested changes had no effect.
+    /// Reasons why the result may be incomplete or wrong, and requested changes that had no effect.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
 }
 
-/// A message of a fork.
+/// A message in the comparison of a fork with history.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SaidView {
-    /// When, in milliseconds from the moment.
+    /// The time since the fork point, in milliseconds.
     pub at_ms: u64,
-    /// Who sent it.
+    /// The sender.
     pub from: String,
-    /// Who it is for.
+    /// The recipient.
     pub to: String,
     /// `send`, `call` or `reply`.
     pub kind: String,
-    /// What was said.
+    /// The message body.
     pub message: JsonText,
 }
 
 /// An instance at the end of a fork.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ForkedView {
-    /// `NAME/KEY`.
+    /// The instance, as `NAME/KEY`.
     pub instance: String,
-    /// Its open `withState` blocks as they were then.
+    /// The values of the open `withState` blocks in the real history.
     pub then: Vec<JsonText>,
-    /// The same now.
+    /// The values of the open `withState` blocks in the fork.
     pub now: Vec<JsonText>,
-    /// `waiting`, `completed`, `failed` or `killed`: now.
+    /// The status in the fork: `waiting`, `completed`, `failed` or `killed`.
     pub status: String,
-    /// Its real status.
+    /// The status in the real history.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub status_then: Option<String>,
-    /// What it completed with in the fork.
+    /// The result in the fork.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub result: Option<JsonText>,
-    /// What it really completed with.
+    /// The result in the real history.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub result_then: Option<JsonText>,
 }
 
-/// What is looked for among the instances of a worker. Expressions are functions `(s, w) => …`.
+/// A query over the instances of a worker. Each expression is a function `(s, w) => …`, in which `s` is the outermost
+/// state and `w` has `states`, `key`, `status`, `step`, `failures`, `waiting` and `started`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct QueryRequest {
-    /// Only those for which it holds.
+    /// A filter expression. Default: all instances match.
     #[serde(default, rename = "where", skip_serializing_if = "Option::is_none")]
     pub matches: Option<String>,
-    /// What is shown of each; the outermost state without.
+    /// An expression for the value to return for each instance. Default: the outermost state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub select: Option<String>,
-    /// Counts them by this value in place of showing them.
+    /// An expression to group by. If set, the response has counts instead of rows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub by: Option<String>,
-    /// A number by which they are ranked.
+    /// A numeric expression, returned as each row's `rank` for the client to sort by.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub top: Option<String>,
-    /// As they were then, in milliseconds since 1970.
+    /// The past time at which to evaluate the query, in Unix milliseconds. Default: now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at_ms: Option<u64>,
-    /// Rows of the page at most.
+    /// The maximum number of rows in the page, up to 1,000. Default: 100.
     #[serde(default = "rows_default")]
     pub limit: usize,
-    /// The `next` of the page before.
+    /// The `next` value of the previous page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cursor: Option<String>,
 }
@@ -293,38 +302,38 @@ fn rows_default() -> usize {
     100
 }
 
-/// What a page of a query has found.
+/// A page of query results.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct QueryPage {
-    /// Instances that were looked at for it.
+    /// The number of instances scanned for this page.
     pub looked_at: u64,
-    /// Those that were chosen.
+    /// The matching instances.
     pub rows: Vec<ChosenView>,
-    /// With `by`: how many there are of each value, by its JSON.
+    /// With `by`: the number of instances in each group, keyed by the group's value as JSON.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub groups: BTreeMap<String, u64>,
-    /// For how many an expression threw.
+    /// The number of instances for which an expression threw an error.
     #[serde(default)]
     pub threw: u64,
-    /// The first of them, and what was thrown.
+    /// The first such instance and its error.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub threw_first: Option<String>,
-    /// How many cannot be computed for `at_ms`: their history is gone.
+    /// The number of instances skipped because their history at `at_ms` is no longer retained.
     #[serde(default)]
     pub gone: u64,
-    /// Give it as `cursor` to get the next page; absent at the end.
+    /// The value of `cursor` for the next page; absent on the last page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
 }
 
-/// An instance that was chosen.
+/// An instance that matches a query.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ChosenView {
-    /// `NAME/KEY`.
+    /// The instance, as `NAME/KEY`.
     pub instance: String,
-    /// What was selected of it.
+    /// The value of the `select` expression.
     pub value: JsonText,
-    /// Its number with `top`.
+    /// The value of the `top` expression.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rank: Option<f64>,
 }

@@ -1,43 +1,42 @@
-//! Problem details (RFC 9457): how every refused HTTP request is answered. Comes before the handlers
-//! that return it and the client that prints it; guarantees that a stable code is always there.
+//! Problem details (RFC 9457), the body of every HTTP error response.
 
 use serde::{Deserialize, Serialize};
 
 use super::JsonText;
 
-/// One refusal: what, where, why, and what to do.
+/// An error response in the format of RFC 9457.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Problem {
-    /// A page that explains the code, relative to the documentation.
+    /// The path of the documentation page for the error code.
     #[serde(rename = "type")]
     pub kind: String,
-    /// What happened, the same words for the same code.
+    /// A short summary of the kind of error.
     pub title: String,
-    /// The HTTP status.
+    /// The HTTP status code.
     pub status: u16,
-    /// The stable code, such as `E-unknown-worker`.
+    /// The stable error code, such as `E-unknown-worker`.
     pub code: String,
-    /// What happened this time, with the names and values that it concerns.
+    /// A description of this occurrence, with the names and values involved.
     pub detail: String,
-    /// What to do about it.
+    /// A suggested fix.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
-    /// Rendered diagnostics of a script that does not compile.
+    /// The rendered compiler diagnostics, if a script failed to compile.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub diagnostics: Vec<String>,
-    /// What the worker gave to `fail`, if that is why it gives no reply.
+    /// The value that the worker passed to `fail`, if that is why there is no reply.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<JsonText>,
 }
 
 impl Problem {
-    /// Whether the same request may succeed in a moment: the node starts, or a leader is being elected.
+    /// Returns whether a retry may succeed soon, for example after node startup or a leader election.
     #[must_use]
     pub fn is_passing(&self) -> bool {
         self.status == 503
     }
 
-    /// A problem with a code, its title and what happened this time.
+    /// Creates a problem without a hint.
     pub fn new(status: u16, code: &str, title: &str, detail: impl Into<String>) -> Problem {
         Problem {
             kind: format!("docs/errors/{code}.md"),
@@ -51,7 +50,7 @@ impl Problem {
         }
     }
 
-    /// The same problem with advice.
+    /// Adds a suggested fix.
     #[must_use]
     pub fn with_hint(mut self, hint: impl Into<String>) -> Problem {
         self.hint = Some(hint.into());

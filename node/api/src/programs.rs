@@ -1,51 +1,52 @@
-//! Bodies of `POST /v1/programs`: sources in, what was installed out. The handler compiles; the
-//! command line only reads files and prints.
+//! Types for deploying, migrating and rolling back programs (`/v1/programs`).
 
 use serde::{Deserialize, Serialize};
 
 use super::ServiceView;
 
-/// Scripts to install.
+/// The scripts to compile and deploy.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DeployRequest {
-    /// Each becomes a program, with what it imports.
+    /// The entry files. Each is compiled with its imports into one program.
     pub files: Vec<SourceFile>,
-    /// Files that those import, and that are no programs of their own.
+    /// The files that the entry files import.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub modules: Vec<SourceFile>,
-    /// Whether running instances take the new programs.
+    /// If present, running instances are migrated to the new programs. By default they keep their current program.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub migrate: Option<MigrateRequest>,
 }
 
-/// How running instances take new programs.
+/// Options for migrating running instances to a new program.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MigrateRequest {
-    /// Nothing is installed and nothing moves: the answer says what would become of each instance.
+    /// Whether to report what would happen to each instance without deploying or migrating anything. Default: false.
     #[serde(default)]
     pub dry_run: bool,
-    /// What is right although it looks like a mistake.
+    /// The safety checks to override.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub accept: Vec<Accept>,
-    /// What stands for what, where the scripts do not say it: lines of waits (`14=22`), or names of states (`page=account`).
+    /// Explicit `OLD=NEW` mappings for cases that cannot be inferred from the scripts: lines of waits (`14=22`) or
+    /// state names (`page=account`).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub place: Vec<String>,
-    /// Instances that cannot move begin anew in the new program, with the last values of their states of the same names.
+    /// Whether to restart instances that cannot be migrated. They keep the last values of states with the same names.
+    /// Default: false.
     #[serde(default, skip_serializing_if = "is_false")]
     pub restart: bool,
 }
 
-/// What is right although it looks like a mistake.
+/// A migration safety check that can be overridden.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum Accept {
-    /// Something was moved across a wait: it is sent again, or never
+    /// A command was moved across a wait, so it runs twice or not at all
     Order,
-    /// A state is gone from the script: its value is dropped
+    /// A state was removed from the script, so its value is dropped
     Lost,
-    /// A state begins with other properties: it keeps the value that it has
+    /// A state's initial value has different properties; instances keep their current value
     Shape,
     /// A retry may repeat a request under a new idempotency key
     Keys,
@@ -53,165 +54,165 @@ pub enum Accept {
     Undo,
 }
 
-/// One script.
+/// A source file.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SourceFile {
-    /// The file's path from a root that all files of the request share, with `/` between folders: imports lead
-    /// from it, its last part names the default export, and it stands in diagnostics.
+    /// The file's `/`-separated path, relative to a root shared by all files in the request. Imports are resolved
+    /// against it, diagnostics show it, and its file name names the default export.
     pub name: String,
-    /// The source text.
+    /// The source code.
     pub source: String,
 }
 
-/// What a deploy did.
+/// The result of a deploy.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct DeployResponse {
-    /// One program for each file, in the order given.
+    /// One program for each entry file, in request order.
     pub programs: Vec<ProgramView>,
-    /// Names that the scripts send to and that nothing is known to serve yet.
+    /// The names that the scripts send to but that no known worker or service serves yet.
     pub unserved: Vec<String>,
-    /// The services that the scripts name.
+    /// The services that the scripts use.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub services: Vec<ServiceView>,
-    /// Workers of other programs whose names the new ones took.
+    /// The previously deployed workers that this deploy replaced.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub replaced: Vec<ReplacedView>,
-    /// Running instances of those names that go on with an older program.
+    /// The running instances of replaced workers that keep an older program.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub older: Vec<OlderView>,
-    /// What became of running instances, where they were to take the new programs.
+    /// The results of the migration, if one was requested.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub migrated: Vec<MigratedView>,
 }
 
-/// What a rollback did, or would do.
+/// The result of a rollback or its dry run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct RollbackResponse {
-    /// The worker, in the program that serves the name now.
+    /// The worker in the restored program.
     pub served: ServedView,
-    /// What became of running instances, also of children that only the program itself starts.
+    /// The migration results for running instances, including children that the program does not export.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub migrated: Vec<MigratedView>,
 }
 
-/// What became of the running instances of a worker that had another program.
+/// The migration result for the running instances of one worker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MigratedView {
     /// The worker's name.
     pub name: String,
-    /// Instances that took the new program.
+    /// The number of migrated instances.
     pub moved: u64,
-    /// Instances that began anew in it.
+    /// The number of instances that were restarted in the new program.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub restarted: u64,
-    /// Those that did not, by the place at which they wait; in a dry run all of them.
+    /// The instances that were not migrated, grouped by the line at which they wait. A dry run lists all instances.
     pub waits: Vec<WaitView>,
 }
 
-/// Instances that wait at one place.
+/// A group of instances that wait at the same line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WaitView {
-    /// The place, as `FILE:LINE`.
+    /// The location of the wait, as `FILE:LINE`.
     pub at: String,
     /// The text of that line.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub text: String,
-    /// Where they go on in the new program; none where they keep the old one.
+    /// The location at which the instances resume in the new program; absent if they cannot be migrated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
-    /// Why they keep the old one.
+    /// The reason why the instances cannot be migrated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
-    /// What to accept so that they move all the same.
+    /// The `accept` value that would force the migration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accept: Option<String>,
-    /// What the author of the script can do so that they move.
+    /// A suggested change to the script that would allow the migration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remedy: Option<String>,
-    /// How many there are.
+    /// The number of instances in the group.
     pub instances: u64,
-    /// Some of their keys.
+    /// The keys of a few instances in the group.
     pub examples: Vec<String>,
-    /// The states of the first example, before and after, where the new program changes them.
+    /// The states of the first example before and after the migration, if they change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub states: Option<ChangedStates>,
 }
 
-/// States as JSON texts, cut where they are long.
+/// The states of an instance before and after a migration, as JSON strings. Long values are truncated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangedStates {
-    /// As the instance has them.
+    /// The states before the migration.
     pub before: String,
-    /// As it would have them.
+    /// The states after the migration.
     pub after: String,
 }
 
-/// A worker whose name another one took.
+/// A worker that a deploy replaced.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ReplacedView {
-    /// The name.
+    /// The worker's name.
     pub name: String,
-    /// The file that its program was compiled from.
+    /// The source file of the replaced program.
     pub file: String,
-    /// The content hash of its program, lower-case hexadecimal.
+    /// The content hash of the replaced program, in lower-case hexadecimal.
     pub program: String,
-    /// Its options that the new worker does not have.
+    /// The options that the old worker had and the new one lacks.
     pub lost: Vec<String>,
 }
 
-/// Running instances that go on with the program that they began with.
+/// The running instances of a worker that keep an older program.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct OlderView {
     /// The worker's name.
     pub name: String,
-    /// The file that their program was compiled from.
+    /// The source file of the older program.
     pub file: String,
-    /// The content hash of their program, lower-case hexadecimal.
+    /// The content hash of the older program, in lower-case hexadecimal.
     pub program: String,
-    /// How many there are.
+    /// The number of instances.
     pub instances: u64,
-    /// Whether there may be more: they are counted for a second.
+    /// Whether the count is a lower bound. Counting stops after one second.
     #[serde(default)]
     pub is_more: bool,
 }
 
-/// One installed program.
+/// A deployed program.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ProgramView {
-    /// The content hash, lower-case hexadecimal.
+    /// The content hash, in lower-case hexadecimal.
     pub hash: String,
-    /// The file that it was compiled from.
+    /// The entry file.
     pub file: String,
-    /// The other files in it, by their names in the program.
+    /// The imported files, by their names within the program.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub modules: Vec<String>,
-    /// The workers that it made active.
+    /// The workers that the program deployed.
     pub workers: Vec<WorkerView>,
-    /// What the compiler advises.
+    /// The compiler's warnings.
     #[serde(default)]
     pub lints: Vec<LintView>,
 }
 
-/// One worker of a program.
+/// A worker in a program.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct WorkerView {
-    /// The name that messages go to.
+    /// The name to which messages are sent.
     pub name: String,
-    /// Whether it is a daemon.
+    /// Whether the worker is a daemon.
     pub daemon: bool,
     /// Whether messages are routed by a key function.
     pub keyed: bool,
-    /// Whether it is a reactive function, which is read and takes no messages.
+    /// Whether this is a reactive function, which clients read instead of sending messages to it.
     #[serde(default)]
     pub reactive: bool,
-    /// When the clock starts its next run, in UTC; none without a schedule that comes again.
+    /// The time of the next scheduled run, in UTC; absent if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_run: Option<String>,
 }
 
 impl WorkerView {
-    /// What kind of worker it is, in a word or two.
+    /// Returns a short label for the kind of worker.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match (self.reactive, self.daemon, self.keyed) {
@@ -224,33 +225,33 @@ impl WorkerView {
     }
 }
 
-/// A worker that serves its name now.
+/// A currently deployed worker.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ServedView {
     /// The worker.
     #[serde(flatten)]
     pub worker: WorkerView,
-    /// The file that its program was compiled from.
+    /// The source file of the worker's program.
     pub file: String,
-    /// The content hash of its program, lower-case hexadecimal.
+    /// The content hash of the worker's program, in lower-case hexadecimal.
     pub program: String,
 }
 
-/// The body of `GET /v1/programs`.
+/// The deployed workers of a namespace.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ServedPage {
-    /// All workers that serve a name of the namespace, by name.
+    /// The workers, ordered by name.
     pub workers: Vec<ServedView>,
 }
 
-/// One lint of the compiler.
+/// A compiler warning.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct LintView {
-    /// Its stable code.
+    /// The stable lint code.
     pub code: String,
-    /// What it says, in one line.
+    /// A one-line description.
     pub message: String,
-    /// The whole diagnostic, with the source line.
+    /// The full diagnostic, including the source line.
     pub rendered: String,
 }
 

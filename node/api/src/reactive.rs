@@ -1,46 +1,44 @@
-//! The body that shows the result of a reactive function. Made by its handler from a linearisable read, and
-//! from the function's output for a stream.
+//! Types for reading and streaming the results of reactive functions.
 
 use serde::{Deserialize, Serialize};
 
 use super::JsonText;
 
-/// The result of a reactive function for some arguments.
+/// The result of a reactive function for one list of arguments.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ReactiveView {
     /// The function's name.
     pub name: String,
-    /// The key of its instance: the arguments as JSON, or a hash of them where they are long.
+    /// The instance key: the arguments as JSON, or their hash if they are long.
     pub key: String,
-    /// What it came to; absent for `undefined` and where there is an error.
+    /// The returned value; absent for `undefined` or after an error.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<JsonText>,
-    /// What it threw instead.
+    /// The thrown error, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<JsonText>,
-    /// What it was made of.
+    /// The sources from which the result was computed.
     pub sources: Vec<SourceView>,
 }
 
-/// A source of a reactive function.
+/// A source that a reactive function depends on.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SourceView {
-    /// What was read: `Account/ann balance`, `Exposure/["ann"]`, `clock 1000`, …
+    /// The source, such as `Account/ann balance`, `Exposure/["ann"]` or `clock 1000`.
     pub source: String,
-    /// Which step of the source made it; the time of a clock; absent as long as nothing is known of it.
+    /// The source's step that produced the value, or the time for a clock. Absent until the first value arrives.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<u64>,
 }
 
-/// One value of a stream of results. It is read as a [`ReactiveView`]: what is flattened cannot hold JSON text when it
-/// is read.
+/// An event in a stream of reactive results.
 #[derive(Clone, Debug, Serialize)]
 pub struct ReactiveEvent {
-    /// `INCARNATION-NUMBER`: resumes the stream.
+    /// The position in the stream, as `INCARNATION-NUMBER`. Use it to resume the stream.
     pub id: String,
-    /// When it was computed, milliseconds since 1970.
+    /// The time of the computation, in Unix milliseconds.
     pub at_ms: u64,
-    /// What the function came to.
+    /// The function's result.
     #[serde(flatten)]
     pub result: ReactiveView,
 }

@@ -1,70 +1,70 @@
-//! Schedules of workers, as the interface shows them. Before it: the door. After it: `troupe schedules`.
+//! Types for inspecting, triggering and backfilling schedules.
 
 use serde::{Deserialize, Serialize};
 
-/// The schedules of workers that serve names.
+/// The schedules of the deployed workers.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SchedulePage {
-    /// By name.
+    /// The schedules, ordered by worker name.
     pub schedules: Vec<ScheduleView>,
 }
 
-/// The schedule of one worker. Times are in UTC, as in the keys of runs.
+/// The schedule of a worker. Times are in UTC, in the format of the keys of scheduled runs.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ScheduleView {
-    /// The worker.
+    /// The worker's name.
     pub name: String,
-    /// The cron, as the script has it.
+    /// The cron expression from the script.
     pub schedule: String,
-    /// Whether its times start no runs.
+    /// Whether the schedule is paused and starts no runs.
     pub paused: bool,
-    /// Its next time, where it has one.
+    /// The next scheduled time, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
-    /// Its last time, where it had one.
+    /// The most recent scheduled time, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last: Option<String>,
-    /// What the run of the last time does, or how it ended; absent where there is none.
+    /// The status of the run for `last`; absent if there is no such run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_status: Option<String>,
-    /// `NAME/KEY` of an earlier run that works still, so that the last time started none.
+    /// The still-active earlier run that caused `last` to be skipped, as `NAME/KEY`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_out_for: Option<String>,
-    /// The latest times that started no run and were not backfilled, oldest first.
+    /// The most recent scheduled times that started no run and were not backfilled, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missed: Vec<MissedView>,
 }
 
-/// Consecutive times of a schedule that started no run.
+/// A range of consecutive scheduled times that started no run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct MissedView {
-    /// The first of them.
+    /// The first missed time.
     pub first: String,
-    /// The last of them.
+    /// The last missed time.
     pub last: String,
-    /// How many there were. Of one outage at most 10,000 are counted.
+    /// The number of missed times; at most 10,000 are counted per outage.
     pub count: u64,
     /// `unavailable`, `overlap` or `paused`.
     pub reason: String,
 }
 
-/// For which times runs are started, both included, in milliseconds since 1970.
+/// The time range to backfill. One run is started for each scheduled time in the range.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BackfillRequest {
-    /// The first.
+    /// The start of the range (inclusive), in Unix milliseconds.
     pub from_ms: u64,
-    /// The last; none: all until now.
+    /// The end of the range (inclusive), in Unix milliseconds. Must not be in the future. Default: now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to_ms: Option<u64>,
 }
 
-/// Runs that were asked for. A time that had a run before keeps that one.
+/// The runs of a trigger or backfill. A scheduled time that already has a run does not get another.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ScheduledRuns {
-    /// `NAME/KEY` of each, in the order of their times.
+    /// The runs as `NAME/KEY`, ordered by scheduled time.
     pub runs: Vec<String>,
-    /// How many of them were there before.
+    /// The number of these runs that already existed.
     #[serde(default)]
     pub earlier: usize,
 }

@@ -1,25 +1,24 @@
-//! Services on the bus, as the interface shows them. Before it: the door. After it: `deploy` and `services`.
-//! Leaves to others: what a service answers.
+//! Types for listing the external services that scripts use.
 
 use serde::{Deserialize, Serialize};
 
-/// The services that scripts name.
+/// The services that deployed scripts use.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ServicePage {
-    /// By name.
+    /// The services, ordered by name.
     pub services: Vec<ServiceView>,
 }
 
-/// One service: a name that scripts send to and that no worker has.
+/// An external service: a name that scripts send to and that is not a worker.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ServiceView {
-    /// Its name.
+    /// The service's name.
     pub name: String,
-    /// Where it is asked on the bus.
+    /// The bus subject to which requests are sent.
     pub subject: String,
-    /// Whether anybody listens there; absent where the bus cannot tell.
+    /// Whether the subject has a subscriber; absent if the bus cannot report this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub served: Option<bool>,
-    /// Who listens: `nobody`, `2`, `group prices`, or `unknown`.
+    /// A summary of the subscribers, such as `nobody`, `2`, `group prices` or `unknown`.
     pub listening: String,
 }

@@ -1,8 +1,5 @@
-//! What only its program can say of an instance: the names of its states, its labels, whether it undoes what it did, and
-//! what it waits for.
-//!
-//! Before it: the handler that shows an instance. After it: the run between two turns, and the index of labels.
-//! Leaves to others: the states themselves (`questions`).
+//! Collects the details of an instance that require its program: state names, labels, undo status and what it waits
+//! for.
 
 mod open_calls;
 
@@ -17,33 +14,35 @@ use vm::{Program, Unresolved, Worker, WorkerDefinition};
 use super::questions::{LabelsOf, NextTimer};
 use super::{Consistency, Door, DoorError};
 
-/// What is shown of an instance besides.
+/// The details of an instance beyond its stored record.
 #[derive(Clone, Debug, Default)]
 pub struct About {
-    /// Whether it undoes what its sagas did.
+    /// Whether the run is undoing saga steps.
     pub undoes: bool,
-    /// The side effects that it has left in doubt.
+    /// The side effects that the run left unresolved.
     pub unresolved: Vec<Unresolved>,
-    /// The names by `as` of its open states, outermost first.
+    /// The `as` names of the open states, outermost first.
     pub state_names: Vec<Option<String>>,
-    /// What it is found by.
+    /// The searchable labels.
     pub labels: LabelsRecord,
-    /// The line at which it waits.
+    /// The line at which the run waits.
     pub waits_at: Option<Place>,
-    /// When its rest, or the next of its delays and time limits ends, in milliseconds since 1970.
+    /// When the backoff ends or the next timer fires, in Unix milliseconds.
     pub waits_until_ms: Option<u64>,
-    /// Whose answers it waits for: services, other workers, children. `limit` stands for its place among other runs.
+    /// The services, workers and children from which the run awaits a reply; `limit` if it awaits a concurrency slot.
     pub waits_for: Vec<String>,
-    /// Its open calls of services.
+    /// The open service calls.
     pub calls: Vec<api::CallView>,
 }
 
 impl Door {
-    /// What the program of an instance says of it; nothing where the program cannot be read, whose home may have lost its
-    /// quorum while the instance works on.
+    /// Returns the details of an instance.
+    ///
+    /// Most details are empty if the program cannot be read: the worker's home shard may have lost its quorum while the
+    /// instance keeps running.
     ///
     /// # Errors
-    /// The shard of the instance cannot be read.
+    /// If the instance's shard cannot be read.
     pub async fn about(&self, view: &InstanceView) -> Result<About, DoorError> {
         let Ok(program) = self.program(view.program, &view.address).await else {
             return Ok(About {
@@ -65,7 +64,7 @@ impl Door {
         let line = begun.and_then(|run| run.waits_at(&program));
         let waits_at = line.map(|(source, position)| Place::of(source, position));
         let asked = waiting.map(Worker::requests).unwrap_or_default();
-        // Most instances wait for messages alone, and their shard may be on another node: it is not asked for nothing.
+        // Most instances have no timer. Skip the query for them, since the shard may be remote.
         let has_timer = waiting.is_some_and(|run| run.timers().next().is_some());
         Ok(About {
             unresolved: run
@@ -104,7 +103,7 @@ impl Door {
         })
     }
 
-    /// When the next delay or time limit ends. Nodes of an earlier release do not know the question.
+    /// Returns when the next timer fires; `None` while nodes of an earlier release, which lack this query, may serve.
     async fn next_timer(&self, view: &InstanceView) -> Result<Option<u64>, DoorError> {
         if !self.supports(vm::semantics::exposes_waits) {
             return Ok(None);
@@ -121,7 +120,7 @@ impl Door {
     }
 }
 
-/// A run that was ended without a turn also leaves what it was in the middle of.
+/// Returns the unresolved side effects. For a failed or killed run, these include the steps that were in progress.
 fn unresolved(run: &Worker, program: &Program, status: InstanceStatus) -> Vec<Unresolved> {
     let mut entries = run.unresolved();
     if matches!(status, InstanceStatus::Failed | InstanceStatus::Killed) {

@@ -1,7 +1,7 @@
-//! Waits for what is on its way: a client that was told of an instance when its message was committed at the
-//! home of a name may ask for it before the message arrives where the instance lives. Comes after a read or a
-//! request that found no instance; before trying once more. Guarantees: what the home had sent on before the
-//! question has arrived, or the time is over. Leaves to others: that it arrives (channels).
+//! Waits for messages in transit from a worker's home shard to an instance's shard.
+//!
+//! A client is acknowledged when its message commits in the home shard, so it may read the instance before the message
+//! has created it. A request that finds no instance therefore waits for the channel to catch up, and tries again.
 
 use std::time::Duration;
 
@@ -13,14 +13,14 @@ use super::questions::{Instance, Question, Sent, Taken};
 use super::route::Pause;
 use super::{Consistency, Door, DoorError, Shown};
 
-/// How long an arrival is waited for: longer than a parcel takes while nobody is lost.
+/// How long to wait for messages in transit. Longer than a delivery takes in a healthy cluster.
 const ARRIVAL_MAX: Duration = Duration::from_secs(3);
 
 impl Door {
-    /// An instance with what is shown of it, also where the message that makes it is on its way.
+    /// Reads an instance, waiting if the message that creates it is still in transit.
     ///
     /// # Errors
-    /// A shard cannot be read.
+    /// If a shard cannot be read.
     pub async fn instance(
         &self,
         address: &Address,
@@ -44,7 +44,8 @@ impl Door {
             .await
     }
 
-    /// Whether a request that was answered so is worth another try now.
+    /// Returns whether a request failed with an unknown instance and should be retried now that in-transit messages
+    /// have arrived.
     pub(super) async fn arrived_since<T>(
         &self,
         answer: &Result<T, DoorError>,
@@ -54,8 +55,8 @@ impl Door {
         unknown && matches!(self.await_arrivals(to).await, Ok(true))
     }
 
-    /// Waits until everything that the home of the name had sent to the shard of the instance has arrived
-    /// there. False where nothing was on its way or the time is over.
+    /// Waits until the instance's shard has received everything that the worker's home shard has sent to it so far.
+    /// Returns false on timeout or if nothing was ever sent.
     pub(crate) async fn await_arrivals(&self, address: &Address) -> Result<bool, DoorError> {
         let (home, shard) = (
             self.shard_of(&address.without_key())?,

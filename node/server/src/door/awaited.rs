@@ -1,6 +1,4 @@
-//! What a shard knows of the reply to a message.
-//!
-//! Before it: `replies`, which asks again until there is something. After it: the shard's state.
+//! Determines from a shard's state whether a message has been replied to, or never will be.
 
 use cluster::limits::PAGE_ROWS_MAX;
 use cluster::message::Body;
@@ -14,24 +12,24 @@ use vm::CallId;
 use super::Door;
 use crate::http::views;
 
-/// What is known of the reply to a message.
+/// The status of the reply to a message.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Awaited {
-    /// It has come.
+    /// The worker replied.
     Reply(Body),
-    /// It is elsewhere.
+    /// The message was routed to this instance.
     Routed(Address),
-    /// The run completed with this instead.
+    /// The run completed with this result instead of replying.
     Completed(Option<Body>),
-    /// The message is a dead letter, was dropped or undone.
+    /// The message became a dead letter, was dropped, or its turn was reverted.
     Refused(Box<MessageRecord>),
     /// The run ended without a reply.
     Ended(InstanceStatus, Option<Failure>),
-    /// None of these yet.
+    /// A reply may still come.
     Nothing,
 }
 
-/// What a shard knows of the reply to a message.
+/// Returns the status of the reply to message `id`.
 pub(super) fn awaited(
     door: &Door,
     reader: &dyn StateRead,
@@ -63,18 +61,18 @@ pub(super) fn awaited(
         return end_of(reader, &record.to, run, step);
     }
     if lets_go(door, reader, &view, id)? {
-        let what = "the worker took the message and went on without a `reply`";
+        let what = "the worker processed the message and continued without calling `reply`";
         return Ok(silent(view.status, what));
     }
     Ok(of_run(view))
 }
 
-/// Nobody will answer, and nothing failed.
+/// Returns the status for a run that did not fail but will never reply.
 fn silent(status: InstanceStatus, what: &str) -> Awaited {
     Awaited::Ended(status, Some(Failure::new(vm::NO_REPLY, what)))
 }
 
-/// How an earlier run of an instance has ended that took a message in this step.
+/// Returns how an earlier run, which processed the message at `step`, ended.
 fn end_of(
     reader: &dyn StateRead,
     instance: &Address,
@@ -88,11 +86,11 @@ fn end_of(
             Awaited::Ended(InstanceStatus::Failed, Some(error))
         }
         Some(TurnOutcome::Killed) => Awaited::Ended(InstanceStatus::Killed, None),
-        _ => silent(InstanceStatus::Completed, "its run is over"),
+        _ => silent(InstanceStatus::Completed, "the run has ended"),
     })
 }
 
-/// Whether a daemon that runs has left the place where it could reply to a message. Any other worker may still complete.
+/// Returns whether a running daemon can no longer reply to a message. Other workers may still complete with a result.
 fn lets_go(
     door: &Door,
     reader: &dyn StateRead,
@@ -114,7 +112,7 @@ fn lets_go(
     Ok(run.is_ok_and(|run| !run.holds(CallId::of_client(message.0))))
 }
 
-/// How the run that took a message has ended, where it has.
+/// Returns the reply status implied by the status of the run that processed the message.
 fn of_run(view: InstanceView) -> Awaited {
     let says = |result: &Body| !matches!(result.data(), Ok(vm::Data::Undefined));
     match view.status {
@@ -123,7 +121,7 @@ fn of_run(view: InstanceView) -> Awaited {
             Some(result) => Awaited::Completed(Some(result)),
             None => silent(
                 view.status,
-                "it ended without a `reply` and without a result",
+                "the run ended without a `reply` or a result",
             ),
         },
         status => Awaited::Ended(status, view.error),

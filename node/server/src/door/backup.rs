@@ -1,6 +1,4 @@
-//! A backup of the whole cluster, as an operator asks for it. Comes after the HTTP handler; before the cut of all
-//! shards, and the nodes that hold their states. Guarantees: what is given is a whole file, or ends with an error.
-//! Leaves to others: the cut and the bytes (`cluster_raft::backup`), keeping them (the client).
+//! Starts, resumes and releases cluster backups. `cluster_raft::backup` makes the consistent cut and the file.
 
 use cluster::codes;
 use cluster::outcome::Refusal;
@@ -8,14 +6,14 @@ use cluster_raft::backup::Backup;
 
 use super::{Door, DoorError};
 
-/// When it is worth trying again: an election is over by then.
+/// The suggested retry delay, long enough for a leader election.
 const RETRY_AFTER_MS: u64 = 1_000;
 
 impl Door {
-    /// Makes the cut of a backup; its bytes are read from what is returned.
+    /// Makes a consistent cut of all shards and returns a reader for the backup file.
     ///
     /// # Errors
-    /// `E-backup-failed`: a shard has no leader, or something changed again and again meanwhile.
+    /// `E-backup-failed` if a shard has no leader or the cluster kept changing during the cut.
     pub async fn backup(&self) -> Result<Backup, DoorError> {
         let begun = self.groups().begin_backup(env!("CARGO_PKG_VERSION")).await;
         begun.map_err(|error| {
@@ -27,21 +25,21 @@ impl Door {
         })
     }
 
-    /// Lets go what is held for a backup of this node that has arrived.
+    /// Releases the state that this node retains for a backup.
     ///
     /// # Errors
-    /// `E-backup-gone`: nothing is held of it.
+    /// `E-backup-gone` if the backup is not retained.
     pub fn release_backup(&self, cut: u64) -> Result<(), DoorError> {
         match self.groups().release_backup(cut) {
             true => Ok(()),
-            false => Err(gone(format!("this node holds nothing of backup {cut}"))),
+            false => Err(gone(format!("backup {cut} is not retained on this node"))),
         }
     }
 
-    /// Goes on with a backup that this node began and whose reader was lost, at that byte of the file.
+    /// Resumes an interrupted download of a backup that this node started, at byte offset `from`.
     ///
     /// # Errors
-    /// `E-backup-gone`: nothing is held of it any more, or none of its parts begins there.
+    /// `E-backup-gone` if the backup is no longer retained or `from` is not the start of a part.
     pub fn resume_backup(&self, cut: u64, from: u64) -> Result<Backup, DoorError> {
         let resumed = self.groups().resume_backup(cut, from);
         resumed.map_err(|error| gone(error.to_string()))

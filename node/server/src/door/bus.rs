@@ -1,6 +1,7 @@
-//! The door on the bus: `troupe.C.NS.worker.NAME` and `…worker.NAME.KEY` take a message from any NATS
-//! client and answer once it is committed. All nodes share the subjects in one queue group, so each
-//! request enters through one door.
+//! Accepts messages from NATS clients on `troupe.C.NS.worker.NAME` and `…worker.NAME.KEY`, and responds after the
+//! commit.
+//!
+//! All nodes subscribe in one queue group, so exactly one gateway handles each request.
 
 use std::sync::Arc;
 
@@ -15,17 +16,17 @@ use super::{Delivery, Door, DoorError, SendCall, Wait};
 /// The header with which a client waits for the worker's reply instead of the commit.
 const WAIT: &str = "Troupe-Wait";
 
-/// The header of a response that tells what its payload is, as over HTTP: 200 the worker's reply, 202 that the message was
-/// accepted, anything else an error.
+/// The response header with an HTTP-style status: 200 for the worker's reply, 202 for an accepted message, otherwise an
+/// error.
 const STATUS: &str = "Troupe-Status";
 
-/// The queue group that all doors of a cluster share.
+/// The queue group shared by all gateways of a cluster.
 const QUEUE_GROUP: &str = "doors";
 
 /// Serves requests from the bus until the node stops.
 ///
 /// # Errors
-/// The bus refuses the subscription.
+/// If the bus rejects the subscription.
 pub async fn serve_bus(door: &Arc<Door>) -> Result<JoinHandle<()>, BusError> {
     let door = Arc::clone(door);
     let pattern = door.groups.subjects().all_workers();
@@ -40,13 +41,13 @@ pub async fn serve_bus(door: &Arc<Door>) -> Result<JoinHandle<()>, BusError> {
 }
 
 async fn answer(door: &Door, message: &BusMessage) {
-    // The bus checks the subject of a request, not its reply subject. A response there would be a message from this node, to
-    // a worker or service for which the client has no right.
+    // The bus authorizes a request's subject but not its reply subject. Responding on a cluster subject would let the
+    // client use this node's permissions to reach a worker or service.
     if let Some(reply) = &message.reply
         && let Ok(route) = door.groups.subjects().parse(reply.as_str())
         && !matches!(route, Route::Answer { .. })
     {
-        tracing::warn!(target: "audit", subject = %message.subject, %reply, "audit: refused, because the reply subject is one of the cluster's own");
+        tracing::warn!(target: "audit", subject = %message.subject, %reply, "audit: refused, because the reply subject belongs to the cluster");
         return;
     }
     let (status, body) = match admit(door, message).await {
@@ -61,8 +62,8 @@ async fn answer(door: &Door, message: &BusMessage) {
         let payload = Bytes::from(body.to_string());
         let mut headers = Headers::new();
         let told = headers.set(STATUS, status.to_string());
-        told.expect("a number is a header's value");
-        // A client that gets no answer sends again; its message id is its idempotency key.
+        told.expect("a number is a valid header value");
+        // A client that gets no response retries with the same idempotency key.
         let _ = door.bus.respond(message, headers, payload).await;
     }
 }
@@ -77,7 +78,7 @@ async fn admit(door: &Door, message: &BusMessage) -> Result<(u16, serde_json::Va
             Some("reply") => Wait::Reply,
             None | Some("commit") => Wait::Commit,
             Some(other) => {
-                let what = format!("{WAIT} is `reply` or `commit`, not `{other}`");
+                let what = format!("invalid {WAIT} header `{other}`; expected `reply` or `commit`");
                 return Err(DoorError::BadRequest(what));
             }
         },
@@ -110,7 +111,7 @@ fn target(door: &Door, message: &BusMessage) -> Result<Address, DoorError> {
     match door.groups.subjects().parse(&subject) {
         Ok(Route::Worker(address)) => Ok(address),
         _ => Err(DoorError::BadRequest(format!(
-            "{subject} is no worker's subject"
+            "{subject} is not a worker subject"
         ))),
     }
 }

@@ -1,5 +1,4 @@
-//! What can be asked of the door that changes something: send, start, kill. Each becomes one command of
-//! one shard. Comes after the HTTP handlers and the bus; before `route`.
+//! Write requests: send, start, kill, pause and dead letter handling. Each becomes one command in one shard's log.
 
 mod left;
 
@@ -17,90 +16,91 @@ use transport::{
 use super::repeats::{Order, idempotency, is_reused};
 use super::{Door, DoorError, Listener, unix_nanos};
 
-/// When a request is answered.
+/// The event that a request waits for before the gateway responds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Wait {
-    /// It is committed.
+    /// The request is committed.
     #[default]
     Commit,
-    /// Its turn is done.
+    /// The turn that processes the request has finished.
     Turn,
-    /// Its run has ended.
+    /// The run has ended.
     Outcome,
-    /// Its worker has replied to it.
+    /// The worker has replied.
     Reply,
 }
 
-/// What every call brings with it.
+/// Options common to all write requests.
 #[derive(Clone, Debug, Default)]
 pub struct Delivery {
-    /// The client's trace.
+    /// The client's trace context.
     pub trace: Option<TraceContext>,
     /// The client's idempotency key.
     pub idempotency_key: Option<String>,
-    /// When to answer.
+    /// When to respond.
     pub wait: Wait,
 }
 
-/// A message.
+/// A request to send a message.
 #[derive(Clone, Debug)]
 pub struct SendCall {
-    /// An instance or a bare name.
+    /// An instance or a worker name.
     pub to: Address,
-    /// What is said.
+    /// The message body.
     pub body: vm::Data,
-    /// Whether a worker heard it on the bus: then nobody is told where it cannot be taken, and it is kept.
+    /// Whether the message came from a worker's subscription. No client can receive a rejection then, so the shard
+    /// retains an undeliverable message.
     pub heard: bool,
-    /// How the request is delivered and waited for.
+    /// The delivery options.
     pub delivery: Delivery,
-    /// Whether it is refused where no run takes it.
+    /// Whether to reject the message instead of starting a run.
     pub existing: bool,
 }
 
-/// A run to be started.
+/// A request to start a run.
 #[derive(Clone, Debug)]
 pub struct StartCall {
-    /// An instance, or a bare name for a fresh key.
+    /// An instance, or a worker name to generate a key.
     pub to: Address,
-    /// Its configuration.
+    /// The run's configuration.
     pub config: Option<vm::Data>,
-    /// Its first message.
+    /// The run's first message.
     pub message: Option<vm::Data>,
-    /// How the request is delivered and waited for.
+    /// The delivery options.
     pub delivery: Delivery,
 }
 
-/// An instance to be ended.
+/// A request to kill or cancel an instance.
 #[derive(Clone, Debug)]
 pub struct KillCall {
-    /// The instance that is meant.
+    /// The instance.
     pub target: Address,
     /// Whether open sagas undo their steps first.
     pub undo: bool,
-    /// How the request is delivered and waited for.
+    /// The delivery options.
     pub delivery: Delivery,
 }
 
-/// A request that is on a quorum's disks.
+/// A committed request.
 #[derive(Debug)]
 pub struct Admitted {
-    /// Whom it was for: an instance or a bare name.
+    /// The target: an instance or a worker name.
     pub to: Address,
-    /// Its stamp.
+    /// The stamp that the gateway assigned.
     pub stamp: Stamp,
-    /// What the shard said.
+    /// The shard's receipt.
     pub receipt: Receipt,
-    /// The message that a run was started with.
+    /// The id of the run's first message, for a start that includes one.
     pub first: Option<MessageId>,
-    /// Whether it is only for a run that is there.
+    /// Whether the request requires an existing run.
     pub existing: bool,
-    /// Hears the shard from before the request, where more than the commit is waited for.
+    /// Subscribed before the proposal if the client waits for more than the commit, so that no event is missed.
     pub listener: Option<Listener>,
 }
 
 impl Admitted {
-    /// Whether an earlier request with the client's idempotency key was accepted instead. What the door itself
-    /// had to hand over twice is no repeat.
+    /// Returns whether an earlier request with the same idempotency key was accepted instead. The gateway's own retries
+    /// do not count.
     #[must_use]
     pub fn is_repeat(&self) -> bool {
         self.receipt.message != self.stamp.id
@@ -108,10 +108,10 @@ impl Admitted {
 }
 
 impl Door {
-    /// Sends a message; returns once it is committed.
+    /// Sends a message and waits for the commit.
     ///
     /// # Errors
-    /// The shard refuses it, or no leader takes it in time.
+    /// If the shard rejects the message or no leader accepts it in time.
     pub async fn send(&self, call: &SendCall) -> Result<Admitted, DoorError> {
         if call.existing && !self.supports(vm::semantics::has_conditional_commands) {
             return Err(self.not_one_release());
@@ -128,7 +128,7 @@ impl Door {
         }
     }
 
-    /// A value as it is logged. What the shard would refuse is refused here, before anything is logged.
+    /// Encodes a value for the log. An oversized value is rejected here, before anything is logged.
     fn body(&self, value: vm::Data) -> Result<Body, DoorError> {
         let of_shards = usize::try_from(self.limits().message_bytes).unwrap_or(usize::MAX);
         let max = of_shards.min(self.message_bytes_max);
@@ -166,10 +166,10 @@ impl Door {
         })
     }
 
-    /// Starts a run; returns once that is committed.
+    /// Starts a run and waits for the commit.
     ///
     /// # Errors
-    /// As for [`Door::send`]; `E-running` while that key runs.
+    /// As for [`Door::send`]; `E-running` if the instance is already running.
     pub async fn start(&self, call: &StartCall) -> Result<Admitted, DoorError> {
         let program = self.require_worker(&call.to).await?;
         let first = call.message.as_ref();
@@ -207,10 +207,10 @@ impl Door {
         Ok(Admitted { first, ..admitted })
     }
 
-    /// Ends an instance; returns once that is committed.
+    /// Kills or cancels an instance and waits for the commit.
     ///
     /// # Errors
-    /// As for [`Door::send`]; `E-unknown-instance` where there is none.
+    /// As for [`Door::send`]; `E-unknown-instance` if the instance does not exist.
     pub async fn kill(&self, call: &KillCall) -> Result<Admitted, DoorError> {
         if call.undo && !self.supports(vm::semantics::has_conditional_commands) {
             return Err(self.not_one_release());
@@ -244,7 +244,7 @@ impl Door {
             .await
     }
 
-    /// Lets an instance hold still, or go on; returns once that is committed.
+    /// Pauses or resumes an instance and waits for the commit.
     ///
     /// # Errors
     /// As for [`Door::kill`].
@@ -269,10 +269,10 @@ impl Door {
         }
     }
 
-    /// Sends a dead letter again; it is gone from the list then.
+    /// Resends a dead letter and removes it from the list.
     ///
     /// # Errors
-    /// As for [`Door::send`]; `E-unknown-dead-letter` where there is none of that number.
+    /// As for [`Door::send`]; `E-unknown-dead-letter` if it does not exist.
     pub async fn retry_dead_letter(
         &self,
         shard: ShardId,
@@ -287,7 +287,7 @@ impl Door {
         .await
     }
 
-    /// Forgets a dead letter.
+    /// Deletes a dead letter.
     ///
     /// # Errors
     /// As for [`Door::retry_dead_letter`].
@@ -362,12 +362,12 @@ impl Door {
             | Outcome::Migrated(_)
             | Outcome::Controlled(_)
             | Outcome::ChannelExpectsInCut { .. } => {
-                panic!("a door request is accepted or refused, nothing else")
+                panic!("a gateway request must be accepted or rejected")
             }
         }
     }
 
-    /// The span of a request, where it is recorded.
+    /// Starts the request's span, if the trace is sampled.
     fn span(&self, to: &Address, stamp: &Stamp, caller: Option<&TraceContext>) -> RequestSpan<'_> {
         let start_unix_nanos = unix_nanos();
         let is_wanted = self.spans.is_enabled() && stamp.trace.is_sampled();
@@ -394,8 +394,8 @@ impl Door {
     }
 }
 
-/// Records the span of a request when it is dropped: a client that goes before its answer leaves a message
-/// whose other spans hang below this one.
+/// Records the request's span on drop. If the client disconnects early, the message's later spans still need this
+/// parent.
 struct RequestSpan<'d> {
     sink: &'d dyn SpanSink,
     span: Option<Span>,

@@ -1,7 +1,6 @@
-//! Pages of instances that do one thing or have labels, and counts of all, without reading those that nobody asked for.
+//! Lists instances by status or label and counts them, using the shards' indexes.
 //!
-//! Before it: lists. After it: `questions`. Guarantees: a shard that does not list them, or an earlier release, is looked
-//! through instead. Leaves to others: going from shard to shard.
+//! A status without an index, or a cluster on an earlier release, falls back to a scan.
 
 use std::collections::BTreeMap;
 
@@ -15,23 +14,23 @@ use transport::{Address, Namespace, ShardId};
 use super::questions::{Counts, Doing, Instances, Labelled};
 use super::{Consistency, Door, DoorError};
 
-/// Instances, and the one behind which the next page begins.
+/// A page of instances and the cursor of the next page.
 type Page = (Vec<InstanceView>, Option<Address>);
 
-/// Which instances are wanted.
+/// A filter for listing instances.
 #[derive(Clone, Debug, Default)]
 pub struct Filter {
-    /// Those that do this.
+    /// The required status.
     pub standing: Option<Standing>,
-    /// Those that have all of these.
+    /// The required labels; all must match.
     pub labels: Vec<Label>,
 }
 
 impl Door {
-    /// Instances of a shard that a filter lets through.
+    /// Returns a page of a shard's instances that match `filter`.
     ///
     /// # Errors
-    /// The shard cannot be read.
+    /// If the shard cannot be read.
     pub async fn page_of(
         &self,
         shard: ShardId,
@@ -51,7 +50,7 @@ impl Door {
         Ok((found, next))
     }
 
-    /// Instances of a shard, by way of its lists of those that do one thing where it has them.
+    /// Returns a page of a shard's instances, from the status index if there is one.
     async fn page_doing(
         &self,
         shard: ShardId,
@@ -78,10 +77,10 @@ impl Door {
         Ok(page(self.ask(shard, wanted, consistency).await?))
     }
 
-    /// How many instances of each name do what.
+    /// Returns the instance counts of each worker by status.
     ///
     /// # Errors
-    /// A shard cannot be read, or has not counted its instances since an upgrade.
+    /// If a shard cannot be read or is still counting its instances after an upgrade.
     pub async fn census(
         &self,
         namespace: &Namespace,
@@ -113,7 +112,7 @@ impl Door {
             let Some(page) = page else {
                 return Err(DoorError::Refused(Refusal::new(
                     codes::SEMANTICS,
-                    "the cluster still counts its instances after an upgrade: try again in a moment",
+                    "the cluster is still counting its instances after an upgrade; retry shortly",
                 )));
             };
             let is_last = page.len() < cluster::limits::PAGE_ROWS_MAX;

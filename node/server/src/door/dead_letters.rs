@@ -1,7 +1,7 @@
-//! Many dead letters at a time: found by worker, reason and time; sent again, or forgotten.
+//! Lists, retries and discards dead letters in bulk, filtered by recipient, error code and time.
 //!
-//! Before it: `/v1/dead-letters`. After it: one command for each letter, in its shard. Guarantees: an instance gets its
-//! letters in their order; one that fails again is a new one, which the same request does not meet. Leaves to others: one letter (`calls`).
+//! Each instance receives retried messages in their original order. A message that fails again becomes a new dead
+//! letter, which the same request does not retry.
 
 use std::collections::BTreeMap;
 
@@ -14,26 +14,27 @@ use transport::{Namespace, ShardId};
 use super::questions::DeadLetters;
 use super::{Consistency, Delivery, Door, DoorError};
 
-/// Letters that a shard is asked for at a time.
+/// The number of dead letters read from a shard per query.
 const PAGE: usize = 1_000;
 
-/// A dead letter's shard, and its number there.
+/// A dead letter's shard and its number within the shard.
 pub type LetterName = (ShardId, u64);
 
-/// What is done with dead letters.
+/// A bulk action on dead letters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Settling {
-    /// They are sent again.
+    /// Resend them.
     Retry,
-    /// They are forgotten.
+    /// Delete them.
     Discard,
 }
 
 impl Door {
-    /// The next dead letters of a namespace, in the order of shard and number. In each shard they begin with `from`.
+    /// Returns the next dead letters of a namespace, ordered by shard and number. Each shard is read from number
+    /// `from`.
     ///
     /// # Errors
-    /// A shard cannot be asked.
+    /// If a shard cannot be read.
     pub async fn dead_letters(
         &self,
         namespace: &Namespace,
@@ -67,17 +68,17 @@ impl Door {
         Ok(found)
     }
 
-    /// Sends all dead letters again that a filter names, or forgets them; counts them.
+    /// Retries or discards all dead letters that match `filter`, and returns their number.
     ///
     /// # Errors
-    /// A shard has no leader in time. What was done until then stays done.
+    /// If a shard has no leader in time. Earlier changes are not rolled back.
     pub async fn settle_dead_letters(
         &self,
         namespace: &Namespace,
         filter: &DeadLetterFilter,
         settling: Settling,
     ) -> Result<u64, DoorError> {
-        // All names before the first is sent again: one that fails once more gets a higher number.
+        // Collect all ids first: a retry that fails again gets a higher number and would be listed too.
         let mut names: Vec<LetterName> = Vec::new();
         loop {
             let after = names.last().copied();
@@ -99,7 +100,7 @@ impl Door {
         Ok(try_join_all(settled).await?.into_iter().sum())
     }
 
-    /// One after the other, so that an instance gets its messages in the order in which it missed them.
+    /// Processes the dead letters sequentially, so that each instance receives them in their original order.
     async fn settle_in(
         &self,
         shard: ShardId,
@@ -115,7 +116,7 @@ impl Door {
             };
             match settled {
                 Ok(()) => count += 1,
-                // Somebody else was first.
+                // A concurrent request already handled it.
                 Err(DoorError::Refused(refusal)) if refusal.code == codes::UNKNOWN_DEAD_LETTER => {}
                 Err(error) => return Err(error),
             }

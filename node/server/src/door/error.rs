@@ -1,5 +1,4 @@
-//! Why the door turned a request away. Comes after everything that can refuse; before the HTTP problem
-//! or the bus answer that says so. Guarantees a stable code and a status for each.
+//! The gateway's error type, with a stable code, an HTTP status and a hint for each error.
 
 use api::Problem;
 use cluster::codes;
@@ -7,99 +6,99 @@ use cluster::outcome::Refusal;
 use sandbox::recording::RecordingError;
 use transport::AddressError;
 
-/// Why a request was not carried out, or is not known to have been.
+/// The reason why a request failed or has an unknown outcome.
 #[derive(Debug, thiserror::Error)]
 pub enum DoorError {
-    /// A name, key or namespace that cannot be one.
+    /// An invalid name, key or namespace.
     #[error(transparent)]
     Address(#[from] AddressError),
-    /// The body is not JSON, or none that can be a message.
+    /// The body is not valid JSON or not a valid message.
     #[error("{0}")]
     BadBody(String),
-    /// The request itself is not what this call takes.
+    /// The request has invalid parameters.
     #[error("{0}")]
     BadRequest(String),
-    /// Too many bytes.
-    #[error("the body has more than {max} bytes")]
+    /// The body exceeds the size limit.
+    #[error("the body exceeds the limit of {max} bytes")]
     TooLarge {
-        /// What is allowed.
+        /// The limit in bytes.
         max: usize,
     },
-    /// The disk of the shard's leader is full: nothing was applied.
+    /// The disk of the shard's leader is full. Nothing was applied.
     #[error("{reason}")]
     DiskFull {
-        /// What is free and what is needed.
+        /// A description of the free and the required space.
         reason: String,
     },
-    /// There is no such thing.
+    /// The resource does not exist.
     #[error("{0}")]
     NotFound(String),
-    /// No worker serves the name.
+    /// The worker is not deployed.
     #[error("no worker `{name}` is deployed")]
     UnknownWorker {
-        /// The name.
+        /// The requested name.
         name: String,
-        /// The name that was probably meant.
+        /// The closest deployed name.
         guess: Option<String>,
     },
-    /// There is no such instance.
-    #[error("there is no instance {address}")]
+    /// The instance does not exist.
+    #[error("instance {address} does not exist")]
     UnknownInstance {
-        /// Its address.
+        /// The requested address.
         address: String,
-        /// Where to look.
+        /// A suggested next step.
         hint: String,
     },
-    /// A worker took a message and gives no reply to it: why, and the value that it failed with.
+    /// The worker processed the message without replying. Holds the reason and the value passed to `fail`.
     #[error("{0}")]
     NoReply(String, Option<api::JsonText>),
-    /// A function of the option `query` threw an error.
+    /// A function of the `query` option threw an error.
     #[error("{0}")]
     QueryFailed(String),
-    /// A reactive function waits for its first sources.
+    /// A reactive function is still waiting for the first values of its sources.
     #[error("{0}")]
     NoValue(String),
-    /// Asked for what is no longer kept.
-    #[error("the first that is still kept is {first}")]
+    /// The requested data is no longer retained.
+    #[error("the oldest retained entry is {first}")]
     Gone {
-        /// The id of the first that is.
+        /// The id of the oldest retained entry.
         first: String,
     },
-    /// The answer to a request that nobody waits for.
-    #[error("nobody waits for this answer any more")]
+    /// A reply arrived for a call that is no longer open.
+    #[error("the call is no longer waiting for a reply")]
     Late,
     /// The scripts do not compile.
     #[error("the script does not compile; nothing was deployed")]
     Script(Vec<String>),
-    /// Nothing can be recorded so.
+    /// A recording or fork failed.
     #[error(transparent)]
     Recording(#[from] RecordingError),
-    /// Running a history again did not give what was recorded: a bug of ours.
+    /// A replay differs from the recorded history, which is a bug in Troupe.
     #[error("{0}")]
     ReplayDiffers(String),
-    /// The shard refused: nothing was applied.
+    /// The shard rejected the request. Nothing was applied.
     #[error("{}", .0.message)]
     Refused(Refusal),
-    /// The node has not joined a cluster that serves yet.
+    /// The node has not joined a running cluster yet.
     #[error(
-        "this node does not serve yet: the cluster has not begun, or the node has not joined it"
+        "this node is not ready: the cluster has not formed, or the node has not joined it"
     )]
     NotReady,
-    /// The node starts, and waits for something.
-    #[error("this node does not serve yet: {0}")]
+    /// The node is starting. Holds what it is waiting for.
+    #[error("this node is not ready: {0}")]
     Starting(String),
-    /// No leader took the request in time. It was not applied, or it is not known whether it was.
+    /// No leader handled the request in time.
     #[error("{detail}")]
     Unavailable {
-        /// What was tried.
+        /// A description of the failed operation.
         detail: String,
-        /// Whether it may have been applied all the same.
+        /// Whether the request may have been applied anyway.
         unknown: bool,
     },
 }
 
 impl DoorError {
-    /// Of a text that is no value, or too large a one.
+    /// Converts an error from parsing a JSON value.
     #[must_use]
     pub(crate) fn of_json(error: &vm::data::JsonError, limits: &vm::Limits) -> DoorError {
         match error.too_large {
@@ -110,7 +109,7 @@ impl DoorError {
         }
     }
 
-    /// The stable code.
+    /// Returns the stable error code.
     #[must_use]
     pub fn code(&self) -> &str {
         match self {
@@ -137,7 +136,7 @@ impl DoorError {
         }
     }
 
-    /// As HTTP says it.
+    /// Returns the error as RFC 9457 problem details.
     #[must_use]
     pub fn problem(&self) -> Problem {
         let (status, title) = self.status();
@@ -154,7 +153,7 @@ impl DoorError {
         problem
     }
 
-    /// Milliseconds after which it is worth trying again, where it is.
+    /// Returns the suggested retry delay in milliseconds, if the error is retryable.
     #[must_use]
     pub fn retry_after_ms(&self) -> Option<u64> {
         match self {
@@ -169,51 +168,51 @@ impl DoorError {
 
     fn status(&self) -> (u16, &'static str) {
         match self {
-            DoorError::Address(_) => (400, "the address cannot be one"),
-            DoorError::BadBody(_) => (400, "the body is no message"),
-            DoorError::BadRequest(_) => (400, "the request cannot be carried out"),
+            DoorError::Address(_) => (400, "invalid address"),
+            DoorError::BadBody(_) => (400, "invalid message body"),
+            DoorError::BadRequest(_) => (400, "invalid request"),
             DoorError::TooLarge { .. } => (413, "the message is too large"),
             DoorError::DiskFull { .. } => (507, "the disk is full"),
-            DoorError::NotFound(_) => (404, "there is no such thing"),
-            DoorError::UnknownWorker { .. } => (404, "no worker of that name is deployed"),
-            DoorError::UnknownInstance { .. } => (404, "there is no such instance"),
-            DoorError::Gone { .. } => (410, "it is no longer kept"),
-            DoorError::Late => (410, "the answer comes too late"),
-            DoorError::NoValue(_) => (504, "there is no value yet"),
+            DoorError::NotFound(_) => (404, "not found"),
+            DoorError::UnknownWorker { .. } => (404, "worker not deployed"),
+            DoorError::UnknownInstance { .. } => (404, "instance not found"),
+            DoorError::Gone { .. } => (410, "no longer retained"),
+            DoorError::Late => (410, "the reply arrived too late"),
+            DoorError::NoValue(_) => (504, "no value yet"),
             DoorError::QueryFailed(_) => (422, "the worker's query failed"),
-            DoorError::NoReply(..) => (422, "the worker gives no reply"),
+            DoorError::NoReply(..) => (422, "the worker did not reply"),
             DoorError::Script(_) => (422, "the script does not compile"),
-            DoorError::Recording(_) => (422, "this cannot be recorded"),
-            DoorError::ReplayDiffers(_) => (500, "history did not give the same again"),
-            DoorError::NotReady | DoorError::Starting(_) => (503, "this node does not serve yet"),
-            DoorError::Unavailable { .. } => (503, "no leader answered in time"),
+            DoorError::Recording(_) => (422, "recording failed"),
+            DoorError::ReplayDiffers(_) => (500, "replay differs from history"),
+            DoorError::NotReady | DoorError::Starting(_) => (503, "node not ready"),
+            DoorError::Unavailable { .. } => (503, "no leader responded in time"),
             DoorError::Refused(refusal) => match refusal.code.as_str() {
-                codes::UNKNOWN_WORKER => (404, "no worker of that name is deployed"),
-                codes::DISAGREEMENT => (503, "the replicas of the shard disagree"),
-                codes::UNKNOWN_INSTANCE => (404, "there is no such instance"),
-                codes::UNKNOWN_DEAD_LETTER => (404, "there is no such dead letter"),
-                codes::MEMBER_UNKNOWN => (404, "there is no such member"),
-                codes::SEMANTICS => (409, "not every node supports it"),
+                codes::UNKNOWN_WORKER => (404, "worker not deployed"),
+                codes::DISAGREEMENT => (503, "the shard's replicas have diverged"),
+                codes::UNKNOWN_INSTANCE => (404, "instance not found"),
+                codes::UNKNOWN_DEAD_LETTER => (404, "dead letter not found"),
+                codes::MEMBER_UNKNOWN => (404, "member not found"),
+                codes::SEMANTICS => (409, "not supported by all nodes"),
                 codes::MEMBER_IN_USE => (409, "the member is in use"),
-                codes::BACKUP_FAILED => (503, "no backup could be made"),
-                codes::BACKUP_GONE => (410, "the backup cannot be gone on with"),
-                codes::HAS_QUORUM => (409, "it has a quorum"),
-                codes::RECOVER_SOURCE => (409, "nothing can go on from that node"),
-                codes::MOVE_IMPOSSIBLE => (409, "the shard map does not allow it"),
-                codes::SHARD_UNKNOWN => (404, "there is no such shard"),
-                codes::RUNNING => (409, "the instance runs already"),
-                codes::SUPERSEDED => (409, "another deploy has taken its place"),
+                codes::BACKUP_FAILED => (503, "backup failed"),
+                codes::BACKUP_GONE => (410, "the backup cannot be resumed"),
+                codes::HAS_QUORUM => (409, "the group still has a quorum"),
+                codes::RECOVER_SOURCE => (409, "cannot recover from this node"),
+                codes::MOVE_IMPOSSIBLE => (409, "invalid shard move"),
+                codes::SHARD_UNKNOWN => (404, "shard not found"),
+                codes::RUNNING => (409, "the instance is already running"),
+                codes::SUPERSEDED => (409, "superseded by another deploy"),
                 codes::ENDED => (409, "the instance has ended"),
                 codes::WORKER_PAUSED => (409, "the worker is paused"),
                 codes::QUOTA => (429, "the namespace has reached a quota"),
-                codes::KEY_FAILED => (422, "the worker's `key` has no key for the message"),
+                codes::KEY_FAILED => (422, "the worker's `key` function failed"),
                 codes::KEY_REUSED => (422, "the idempotency key was used for another request"),
-                codes::OUTCOME_UNKNOWN => (409, "the request is too old to be judged"),
+                codes::OUTCOME_UNKNOWN => (409, "the request is too old to deduplicate"),
                 codes::TOO_LARGE => (413, "the message is too large"),
                 codes::BUSY | codes::DISK_BEHIND | codes::MAILBOX_FULL | codes::SERVICE_FULL => {
-                    (429, "too much is waiting")
+                    (429, "too many pending requests")
                 }
-                _ => (400, "the shard refused the request"),
+                _ => (400, "the shard rejected the request"),
             },
         }
     }
@@ -227,39 +226,38 @@ impl DoorError {
             DoorError::Refused(refusal) => return refused_hint(&refusal.code).map(str::to_owned),
             DoorError::UnknownWorker { guess: None, .. } => UNKNOWN_WORKER_HINT,
             DoorError::NotReady | DoorError::Starting(_) => {
-                "wait for /readyz to answer 200; `troupe cluster status` shows what this node knows"
+                "wait until /readyz returns 200; `troupe cluster status` shows this node's view of the cluster"
             }
             DoorError::Unavailable { unknown: true, .. } => {
-                "with an Idempotency-Key, send it again with the same one: it is applied once; without one, look first \
-                 whether it was applied (`troupe get`, `troupe history`)"
+                "if the request had an Idempotency-Key, retry with the same key and it is applied once; otherwise \
+                 check first whether it was applied (`troupe get`, `troupe history`)"
             }
             DoorError::Unavailable { unknown: false, .. } => {
                 "try again; `troupe cluster status` shows which shards have a leader"
             }
             DoorError::ReplayDiffers(_) => {
-                "this is a bug of troupe: please report it with the history of the instance"
+                "this is a bug in Troupe; please report it with the instance's history"
             }
-            DoorError::BadBody(_) => "a message is one JSON value",
-            DoorError::TooLarge { .. } => "keep what is large elsewhere, and send where it is",
+            DoorError::BadBody(_) => "a message must be a single JSON value",
+            DoorError::TooLarge { .. } => "store large data externally and send a reference to it",
             _ => return None,
         };
         Some(hint.to_owned())
     }
 }
 
-/// What to do where no worker has such a name.
 const UNKNOWN_WORKER_HINT: &str =
-    "`troupe deploy FILE` installs workers; `troupe list --deployed` shows which there are";
+    "deploy a worker with `troupe deploy FILE`; list the deployed workers with `troupe list --deployed`";
 
-/// What to do about the refusal of a shard.
+/// Returns the hint for a shard's rejection code.
 fn refused_hint(code: &str) -> Option<&'static str> {
     Some(match code {
         codes::UNKNOWN_WORKER => UNKNOWN_WORKER_HINT,
-        codes::BACKUP_FAILED => "try again; `troupe cluster status` shows what has no leader",
-        codes::BACKUP_GONE => "make a new one: without `cut` and `from`",
-        codes::RUNNING => "`troupe send` gives it a message, `troupe kill` ends it",
+        codes::BACKUP_FAILED => "try again; `troupe cluster status` shows which shards have no leader",
+        codes::BACKUP_GONE => "start a new backup by omitting `cut` and `from`",
+        codes::RUNNING => "send it a message with `troupe send`, or stop it with `troupe kill`",
         codes::KEY_FAILED => {
-            "send what `key` reads, or name the instance: NAME/KEY; nothing was applied"
+            "include the fields that `key` reads, or address the instance as NAME/KEY; nothing was applied"
         }
         _ => return None,
     })

@@ -1,7 +1,8 @@
-//! Another life of an instance from a moment on, with all workers that its messages reach.
+//! Forks an instance: simulates it from a past point with changed inputs, together with every instance that its
+//! messages reach.
 //!
-//! Before it: `fork`. After it: `sandbox::recording::Forking`. Guarantees: every worker stands where its last step up to the
-//! moment left it; no state is made up: what is no longer kept is said. Leaves to others: what is changed.
+//! Each instance starts in its state at the fork point. If that state is no longer retained, the fork fails instead of
+//! guessing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,46 +25,46 @@ use super::recordings::{MayRead, Part};
 use super::replaying::program_of;
 use super::{Consistency, Door, DoorError, Moment};
 
-/// Instances that are computed at most.
+/// The maximum number of instances in a fork.
 const INSTANCES_MAX: usize = 1000;
-/// Steps after the moment that are looked at, of each instance.
+/// The maximum number of steps after the fork point that are read per instance.
 const LATER_MAX: u64 = 2000;
-/// How long a sandbox runs at a time.
+/// The time limit for one sandbox run.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// How long a fork runs at most, in virtual time: 30 days.
+/// The maximum duration of a fork in virtual time: 30 days.
 const FOR_MS_MAX: u64 = 30 * 24 * 3_600_000;
-/// How often more workers may turn out to be needed.
+/// The maximum number of reruns to add newly reached instances.
 const ROUNDS_MAX: usize = 100;
 
-/// What is to be otherwise.
+/// The changes that a fork makes to history.
 #[derive(Clone, Debug, Default)]
 pub struct Otherwise {
-    /// Messages that it is given at the moment.
+    /// The messages sent to the instance at the fork point.
     pub messages: Vec<vm::Data>,
-    /// What services answer.
+    /// The simulated reply of each service.
     pub answers: BTreeMap<String, vm::Data>,
-    /// How long it goes on.
+    /// The duration in milliseconds of virtual time.
     pub for_ms: u64,
-    /// Whether what came later from outside comes here too.
+    /// Whether to replay the external inputs that arrived after the fork point.
     pub is_live: bool,
-    /// Later steps whose inputs do not come.
+    /// The later steps whose inputs are omitted.
     pub without: BTreeSet<u64>,
-    /// Later steps that get another message.
+    /// Replacement messages for later steps.
     pub replaced: BTreeMap<u64, vm::Data>,
 }
 
-/// The moment at which a fork begins: the same in every shard.
+/// The fork point, which is consistent across shards.
 struct Cut {
     at_ms: u64,
     until_ms: u64,
     at: HybridTime,
-    /// Of the inputs of that millisecond, whether they were taken until then.
+    /// For inputs in the same millisecond as the fork point: whether each was processed by then.
     taken: BTreeMap<MessageId, bool>,
-    /// What is missing from the fork.
+    /// Warnings about omissions from the fork.
     warnings: BTreeSet<String>,
 }
 
-/// The instance that is forked, and whom its client may read.
+/// The forked instance and the client's read permissions.
 #[derive(Clone, Copy)]
 struct Scope<'a> {
     root: &'a Address,
@@ -71,13 +72,13 @@ struct Scope<'a> {
 }
 
 impl Door {
-    /// Lets an instance live on from a moment, in a sandbox. The step after which it begins, and what came of it.
+    /// Simulates an instance from a past point in a sandbox. Returns the step at the fork point and the result.
     ///
     /// Workers that the client may not read are never loaded, because even their replies would reveal their state. They
     /// are treated like services.
     ///
     /// # Errors
-    /// The moment is no longer kept, of this or of a worker that a message reaches; too much happens.
+    /// If the history at the fork point is no longer retained for an involved instance, or the fork exceeds its limits.
     pub async fn fork(
         &self,
         address: &Address,
@@ -94,7 +95,7 @@ impl Door {
         };
         let at = self.ask(shard, taken, Consistency::Linearisable).await?;
         let (Some((_, record)), Some(at)) = (steps.first(), at) else {
-            let what = format!("step {step} of {address} is not kept");
+            let what = format!("step {step} of {address} is not retained");
             return Err(DoorError::NotFound(what));
         };
         let at_ms = record.time_ms;
@@ -113,7 +114,7 @@ impl Door {
         let own = self.stand(address, Some(step), &mut cut).await?;
         let own = own.filter(|own| own.worker.is_some()).ok_or_else(|| {
             DoorError::NotFound(format!(
-                "{address} has ended at step {step}: nothing goes on from there"
+                "cannot fork {address} at step {step}: its run has ended"
             ))
         })?;
         let mut changed = own.clone();
@@ -186,7 +187,7 @@ impl Door {
         }
     }
 
-    /// Runs the fork again and again, until it has all the instances and programs that its messages reach.
+    /// Reruns the fork until it includes all instances and programs that its messages reach.
     async fn expand(
         &self,
         mut forking: Forking,
@@ -210,7 +211,7 @@ impl Door {
                 if (scope.may_read)(&address) {
                     self.join(&mut forking, &address, cut).await?;
                 } else {
-                    // One with a name of its own may be a service, which `learn_names` can tell.
+                    // An address without a generated key may be a service; `load_programs` decides that.
                     if is_made(&address) {
                         cut.warnings.insert(withheld(&address));
                     }
@@ -221,7 +222,7 @@ impl Door {
         Err(RecordingError::Full.into())
     }
 
-    /// Finds the programs of workers that were named and are not known yet. False where there is none.
+    /// Loads the programs of newly referenced workers. Returns whether there were any.
     async fn learn_names(
         &self,
         forking: &mut Forking,
@@ -252,7 +253,7 @@ impl Door {
         Ok(is_new)
     }
 
-    /// Instances that took something after the moment which was sent before it.
+    /// Returns the recipients of messages that were in flight at the fork point.
     async fn on_the_way(&self, id: MessageId, cut: &mut Cut) -> Result<Vec<Address>, DoorError> {
         let story = self.story(id).await?;
         let mut to = BTreeSet::new();
@@ -266,8 +267,8 @@ impl Door {
         Ok(to.into_iter().collect())
     }
 
-    /// Whether a message was sent by a turn up to the moment. What a turn sends is later than the turn itself, so right
-    /// after the moment it is the turn that tells.
+    /// Returns whether a message was sent by a turn at or before the fork point. A message's stamp is later than its
+    /// turn, so close to the fork point the sending turn decides.
     async fn was_sent(&self, stamp: &Stamp, cut: &mut Cut) -> Result<bool, DoorError> {
         let Some(cause) = stamp.cause.filter(|_| stamp.time > cut.at) else {
             return Ok(stamp.time <= cut.at);
@@ -289,7 +290,7 @@ impl Door {
         Ok(is_taken)
     }
 
-    /// Adds an instance as it was, or that it was not there.
+    /// Adds an instance in its state at the fork point, or records that it did not exist.
     async fn join(
         &self,
         forking: &mut Forking,
@@ -308,7 +309,7 @@ impl Door {
         Ok(())
     }
 
-    /// An instance as it was; none where it did not run.
+    /// Reconstructs an instance at the fork point; `None` if it did not exist.
     async fn stand(
         &self,
         address: &Address,
@@ -370,7 +371,7 @@ impl Door {
         }))
     }
 
-    /// The last step of an instance up to the moment; 0 where it began later.
+    /// Returns the instance's last step at or before the fork point; 0 if it started later.
     async fn last_before(
         &self,
         address: &Address,
@@ -386,7 +387,7 @@ impl Door {
         }
     }
 
-    /// What an instance was given after the moment, as long as it had the same scripts.
+    /// Returns the instance's inputs after the fork point, up to the first change of program.
     async fn later(
         &self,
         of: &Address,
@@ -399,11 +400,11 @@ impl Door {
             let begins = program_of(record);
             if begins.is_some_and(|other| other != program) {
                 cut.warnings.insert(format!(
-                    "{of} got another program at step {number}; that step and later ones are not used"
+                    "{of} changed its program at step {number}; that step and later ones are not used"
                 ));
                 break;
             }
-            // A run that begins because of the message that it takes next was sent with it.
+            // A start that was triggered by the following message counts as sent with that message.
             let next = steps.get(at + 1).map(|(_, next)| &next.stamp);
             let next = next.filter(|next| begins.is_some() && record.stamp.cause == Some(next.id));
             let stamp = next.unwrap_or(&record.stamp);
@@ -420,7 +421,7 @@ impl Door {
     }
 }
 
-/// Instances that were reached, and are neither in the fork nor known not to have been there.
+/// Returns the reached instances that have not been looked up yet.
 fn unknown(forking: &Forking, forked: &Forked, of: &Address) -> Vec<Address> {
     let is_known = |address: &Address| {
         let text = plain(address);
@@ -441,13 +442,13 @@ fn withheld(address: &Address) -> String {
     )
 }
 
-/// Whether the key is one that only the runtime makes: nobody begins such an instance by its address.
+/// Returns whether the key was generated by the runtime. A message cannot start such an instance.
 fn is_made(address: &Address) -> bool {
     let key = address.key();
     key.is_some_and(|key| key.starts_with(MADE_KEY_PREFIX))
 }
 
-/// `NAME/KEY`, as workers know it.
+/// Returns `NAME/KEY` without the namespace, as scripts see it.
 fn plain(address: &Address) -> String {
     match address.key() {
         Some(key) => format!("{}/{key}", address.name()),
@@ -455,7 +456,7 @@ fn plain(address: &Address) -> String {
     }
 }
 
-/// Leaves out later inputs, or gives others in their place.
+/// Omits or replaces later inputs as requested.
 fn change(own: &mut Stood, otherwise: &Otherwise) -> Result<(), DoorError> {
     let without = otherwise
         .without
@@ -474,7 +475,7 @@ fn change(own: &mut Stood, otherwise: &Otherwise) -> Result<(), DoorError> {
                 )
             });
         let found = found.ok_or_else(|| {
-            let what = "is no message that it took later, within this time";
+            let what = "is not a message received between the fork point and the end of the fork";
             DoorError::BadRequest(format!("step {step} of {} {what}", own.instance))
         })?;
         found.instead = instead;
@@ -497,7 +498,7 @@ async fn run(forking: Forking) -> Result<(Forking, Forked), DoorError> {
         }
     };
     let (forking, forked) = ran.map_err(|error| DoorError::Unavailable {
-        detail: format!("a bug ended the fork: {error}"),
+        detail: format!("internal error in the fork: {error}"),
         unknown: false,
     })?;
     Ok((forking, forked?))

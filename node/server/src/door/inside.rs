@@ -1,7 +1,6 @@
-//! One step of an instance with what its turn did inside, and the search for a step by what it left.
+//! Backs `troupe debug`: traces the turn of one step, and searches a history by an expression over its states.
 //!
-//! Before it: `debug`. After it: `sandbox::recording::inside`. Guarantees: a search ends within seconds, and says where to
-//! go on. Leaves to others: how people move from step to step.
+//! A search request stops after a few seconds and returns the step at which to resume.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -16,39 +15,39 @@ use super::recordings::Part;
 use super::replaying::program_of;
 use super::{Door, DoorError, Lens, PastStep, Stretch};
 
-/// Steps that are computed at a time; a frame is never much further away.
+/// The number of steps replayed per batch; roughly the distance between stored frames.
 const BLOCK: u64 = 256;
-/// How long one request searches.
+/// The time limit for one search request.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// Which step is looked for.
+/// The step to search for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Find {
-    /// The first after which the expression holds.
+    /// The first step after which the expression is truthy.
     First,
-    /// The last after which it holds.
+    /// The last step after which the expression is truthy.
     Last,
-    /// The one that gave the expression the value that it has at the end.
+    /// The step at which the expression changed to its final value.
     Changed,
 }
 
-/// What a search has come to.
+/// The result of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Found {
-    /// The step.
+    /// The matching step.
     Step(u64),
-    /// There is none.
+    /// No step matches.
     Nothing,
-    /// Nothing so far: the part that is left begins or ends here.
+    /// The time limit was reached; resume at this step.
     GoOn(u64),
 }
 
 impl Door {
-    /// A step with all that its turn did.
+    /// Returns a history step and the trace of its turn.
     ///
     /// # Errors
-    /// It is no longer kept, or the run before it is not.
+    /// If the step or the state before it is no longer retained.
     pub async fn inside(
         &self,
         address: &Address,
@@ -63,7 +62,7 @@ impl Door {
         };
         let mut ran = self.run_part(shard, part).await?;
         let Some((_, record)) = ran.steps.pop() else {
-            let what = format!("step {step} of {address} is not kept, or has not happened");
+            let what = format!("step {step} of {address} is not retained or has not happened yet");
             return Err(DoorError::NotFound(what));
         };
         let id = program_of(&record).or(ran.program);
@@ -83,10 +82,10 @@ impl Door {
         Ok((record, Some(inside)))
     }
 
-    /// Looks for a step by the value of an expression after it.
+    /// Searches the steps `first..=last` by the value of an expression after each step.
     ///
     /// # Errors
-    /// The expression throws wherever it is tried.
+    /// If the expression throws at every step.
     pub async fn find(
         &self,
         address: &Address,
@@ -154,19 +153,19 @@ impl Door {
     }
 }
 
-/// A search while it goes on.
+/// The state of a search in progress.
 struct Search<'a> {
     lens: &'a Lens,
     find: Find,
-    /// The value whose beginning is looked for, and the earliest step that has it.
+    /// For [`SearchMode::Changed`]: the final value and the earliest step seen with it.
     aim: Option<(Option<Data>, u64)>,
     threw: Option<(u64, String)>,
-    /// How many values there were.
+    /// The number of successful evaluations.
     seen: u64,
 }
 
 impl Search<'_> {
-    /// The step within a block, where it is there.
+    /// Returns the matching step in a batch, if any.
     fn block(&mut self, steps: &[PastStep]) -> Option<u64> {
         match self.find {
             Find::First => steps
@@ -199,7 +198,7 @@ impl Search<'_> {
         self.value(step).is_some_and(|value| value.is_truthy())
     }
 
-    /// The step after this one, where this one has another value than the last.
+    /// Returns the following step if this step's value differs from the final one.
     fn changes(&mut self, step: &PastStep) -> Option<u64> {
         let value = self.value(step);
         match &self.aim {
@@ -210,11 +209,11 @@ impl Search<'_> {
         None
     }
 
-    /// All was looked at.
+    /// Returns the result after all steps were searched.
     fn end(self, first: u64) -> Result<Found, DoorError> {
         match (self.threw, self.aim) {
             (Some((step, why)), _) if self.seen == 0 => Err(DoorError::BadRequest(format!(
-                "the expression throws at each step, first seen at step {step}: {why}"
+                "the expression throws at every step; first error at step {step}: {why}"
             ))),
             (_, Some((Some(_), since))) if since >= first => Ok(Found::Step(since)),
             _ => Ok(Found::Nothing),

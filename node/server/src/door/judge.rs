@@ -1,7 +1,4 @@
-//! What running instances would do if they were given another program: each is moved in a copy.
-//!
-//! Before it: a question about one page of instances. After it: counts and reasons, by the place at which they wait.
-//! Guarantees: nothing changes. Leaves to others: moving them (`migrate`).
+//! Previews a migration by applying its plan to a copy of each running instance. Changes no state.
 
 use std::collections::BTreeMap;
 
@@ -16,59 +13,59 @@ use vm::migration::{Plan, Stays, migrate, waits_at};
 
 use super::Door;
 
-/// Instances that are looked at for one answer.
+/// The number of instances scanned per query.
 const PAGE: usize = 256;
-/// Keys that are named of those that do the same.
+/// The number of example keys per group.
 const EXAMPLES: usize = 3;
 
-/// A program, and how the instances of others would take it.
+/// The target program of a migration and the plans that lead to it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Moves {
     /// The new program.
     pub program: Bytes,
-    /// Encoded plans by the programs that are left.
+    /// The encoded plan for each old program.
     pub plans: Vec<(ProgramId, Bytes)>,
 }
 
-/// Some instances of a name.
+/// The preview for one page of a worker's instances.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct MovesPage {
-    /// How many run with each program.
+    /// The number of running instances by program.
     pub programs: Vec<(ProgramId, u64)>,
-    /// What those would do for which there is a plan.
+    /// The predicted results for the instances that have a plan.
     pub judged: Vec<Judged>,
-    /// Instances that would keep their program, because their place is not certain.
+    /// The instances that cannot be migrated safely.
     pub stay: Vec<Address>,
-    /// Instances that begin anew, because their runs still wait for a place that their worker no longer asks for.
+    /// The instances to restart because they still await a concurrency slot that the new program does not require.
     pub begin: Vec<Address>,
-    /// The last instance of the page; none where it is the last page.
+    /// The cursor of the next page; `None` on the last page.
     pub next: Option<Address>,
 }
 
-/// Instances that wait at one place and would do the same.
+/// A group of instances with the same wait location and predicted result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Judged {
-    /// The program that they have.
+    /// Their current program.
     pub program: ProgramId,
     /// Where they wait, as `FILE:LINE`.
     pub at: String,
-    /// Where they would go on, or why they stay.
+    /// Where they would resume, or why they cannot be migrated.
     pub to: Result<String, Stays>,
-    /// How many there are.
+    /// The number of instances.
     pub instances: u64,
-    /// Some of their keys.
+    /// A few of their keys.
     pub examples: Vec<String>,
-    /// Where that changes them, the states of the first example, before and after.
+    /// The states of the first example before and after, if the migration changes them.
     pub states: Option<(String, String)>,
 }
 
-/// Where runs go on that have done nothing yet.
+/// The resume location reported for runs that have not executed anything yet.
 pub(super) const BEGINNING: &str = "its beginning";
 
-/// Bytes of the states of an example that are shown.
+/// The length in bytes at which example states are truncated.
 const STATES_BYTES: usize = 400;
 
-/// States as JSON, those of each `withState` with a blank between.
+/// Formats states as space-separated JSON.
 fn shown(states: &[vm::Data]) -> String {
     let states: Vec<String> = states.iter().map(vm::Data::to_json).collect();
     let mut text = states.join(" ");
@@ -80,7 +77,7 @@ fn shown(states: &[vm::Data]) -> String {
 }
 
 impl Judged {
-    /// Counts it with those that do the same.
+    /// Merges this group into the matching one in `all`, or appends it.
     pub(super) fn add_to(self, all: &mut Vec<Judged>) {
         let same = |one: &&mut Judged| {
             (&one.program, &one.at, &one.to) == (&self.program, &self.at, &self.to)
@@ -103,7 +100,7 @@ impl Judged {
 }
 
 impl Door {
-    /// The next page of running instances of a name.
+    /// Previews the next page of a worker's running instances.
     pub(super) fn judge(
         &self,
         reader: &dyn StateRead,
@@ -141,7 +138,7 @@ impl Door {
         })
     }
 
-    /// What an instance would do; none where there is no plan for its program.
+    /// Previews one instance; `None` if its program has no plan.
     fn judge_one(
         &self,
         reader: &dyn StateRead,
@@ -191,7 +188,7 @@ impl Door {
             program: view.program,
             at: waits_at(&old, &worker),
             to: match moved {
-                // It waits for a place that its worker no longer asks for, and has done nothing yet.
+                // The run has executed nothing and awaits a slot that the new program does not require.
                 Err(Stays::Gone) if worker.waits_for_place(&old) => Ok(BEGINNING.to_owned()),
                 moved => moved.map(|moved| waits_at(&new, &moved.worker)),
             },

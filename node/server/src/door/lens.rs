@@ -1,7 +1,6 @@
-//! An expression of the scripts' own language, by which somebody looks at a state: `s => s.balance`.
+//! Compiles and evaluates expressions over instance state, such as `s => s.balance`.
 //!
-//! Before it: `?show=`. After it: what it gives for each state. Guarantees: it can do nothing but compute, within the limits
-//! of a turn. Leaves to others: which states it is shown.
+//! An expression runs in the VM with an instruction limit and can have no side effects.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -12,21 +11,21 @@ use vm::{BuildLimits, Data, Identity, Limits, Outcome, Program, Source, TurnCont
 
 use super::DoorError;
 
-/// The worker that the expression stands in.
+/// The name of the wrapper worker that evaluates the expression.
 const WORKER: &str = "Lens";
-/// Instructions that it may take for one state: it is asked for thousands of them.
+/// The instruction limit per evaluation. One request may evaluate thousands of states.
 const INSTRUCTIONS: u64 = 1_000_000;
-/// Expressions whose lenses are kept.
+/// The number of cached expressions.
 const LENSES_MAX: usize = 16;
 
 /// A compiled expression.
 pub struct Lens(Program);
 
 impl Lens {
-    /// Compiles a function of a state and of all that is known of the moment: `(s, w) => …`.
+    /// Compiles a function `(s, w) => …` of the outermost state and its context.
     ///
     /// # Errors
-    /// It is no expression.
+    /// If the expression does not compile.
     pub fn new(expression: &str) -> Result<Lens, DoorError> {
         let script = format!(
             "export const {WORKER} = act((self, {{ config, complete }}) => complete(readState(config, c => (\n{expression}\n)(c.s, c.w))));"
@@ -38,16 +37,16 @@ impl Lens {
                 let why = errors.first().map(|error| error.message.clone());
                 let why = why.unwrap_or_default();
                 Err(DoorError::BadRequest(format!(
-                    "`{expression}` is no function of a state, such as `s => s.balance`: {why}"
+                    "invalid expression `{expression}`; expected a function such as `s => s.balance`: {why}"
                 )))
             }
         }
     }
 
-    /// What it gives for the states after a step; an error where the expression throws.
+    /// Evaluates the expression on the states after a history step.
     ///
     /// # Errors
-    /// What the expression threw.
+    /// The message of the error that the expression threw.
     pub fn see(
         &self,
         states: &[KeptState],
@@ -58,10 +57,10 @@ impl Lens {
         self.value(config, record.time_ms)
     }
 
-    /// The same for an instance as it stands.
+    /// Evaluates the expression on an instance.
     ///
     /// # Errors
-    /// What the expression threw.
+    /// The message of the error that the expression threw.
     pub fn see_instance(&self, view: &InstanceView, states: &[Data]) -> Result<Data, String> {
         self.value(instance(view, states), view.started_ms)
     }
@@ -95,17 +94,17 @@ impl Lens {
         match vm::turn(&self.0, &mut worker, input, &context).outcome {
             Outcome::Completed { result } => Ok(result),
             Outcome::Failed { error } | Outcome::Trapped { error } => Err(error.message),
-            _ => Err("it waits".to_owned()),
+            _ => Err("the expression must not wait".to_owned()),
         }
     }
 }
 
-/// Lenses that are in use: compiling one takes longer than looking through it.
+/// A cache of compiled expressions, because compiling takes longer than evaluating.
 #[derive(Default)]
 pub(super) struct Lenses(Mutex<VecDeque<(String, Arc<Lens>)>>);
 
 impl Lenses {
-    /// The lens of an expression.
+    /// Returns the compiled expression, compiling it on a cache miss.
     pub(super) fn get(&self, expression: &str) -> Result<Arc<Lens>, DoorError> {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((_, lens)) = known.iter().find(|(text, _)| text == expression) {
@@ -118,7 +117,7 @@ impl Lenses {
     }
 }
 
-/// What the expression is given of an instance.
+/// Builds the expression's arguments for an instance.
 fn instance(view: &InstanceView, states: &[Data]) -> Result<Data, vm::data::TooDeep> {
     let world = Data::object_from([
         ("states", Data::array(states.to_vec())?),
@@ -136,7 +135,7 @@ fn instance(view: &InstanceView, states: &[Data]) -> Result<Data, vm::data::TooD
     Data::object_from([("s", outermost), ("w", world)])
 }
 
-/// What the expression is given: the outermost state, and the moment.
+/// Builds the expression's arguments for a history step.
 fn moment(
     states: &[KeptState],
     step: u64,
@@ -214,7 +213,7 @@ mod tests {
             "[2,3,17,7,false]"
         );
         assert!(see("s => s.owner.name").unwrap_err().contains("undefined"));
-        assert!(see("s => { while (true) {} }").is_err(), "it is metered");
+        assert!(see("s => { while (true) {} }").is_err(), "the instruction limit applies");
     }
 
     #[test]

@@ -1,7 +1,7 @@
-//! Listens for what a shard tells: the turn of a message, the ends of an instance's runs, what it puts out.
-//! Comes after whoever waits; before the news of a replica on this node. Guarantees: what is told after
-//! `listen` is heard, or the listener is told to look at the state: because it fell behind, because some
-//! things are not told (dead letters, for one), or because no replica is here. Leaves to others: looking.
+//! Waits for shard events: the turn of a message, the end of a run, or new output.
+//!
+//! Events alone are not enough: a listener can lag, some changes (such as dead letters) publish no event, and the node
+//! may hold no replica. The listener therefore also prompts its caller to poll the state, with exponential backoff.
 
 use std::time::Duration;
 
@@ -13,27 +13,27 @@ use transport::ShardId;
 use super::route::Pause;
 use super::{Consistency, Door};
 
-/// The first pause before a look where news are heard as well.
+/// The initial polling interval if a local replica publishes events.
 const LOOK_MIN: Duration = Duration::from_millis(20);
-/// The longest such pause.
+/// The maximum polling interval if a local replica publishes events.
 const LOOK_MAX: Duration = Duration::from_millis(500);
-/// The first pause before a look where no replica is here.
+/// The initial polling interval without a local replica.
 const POLL_MIN: Duration = Duration::from_millis(2);
-/// The longest such pause.
+/// The maximum polling interval without a local replica.
 const POLL_MAX: Duration = Duration::from_millis(100);
 
-/// What came of listening.
+/// The reason why a listener woke up.
 #[derive(Debug, PartialEq)]
 pub(crate) enum Heard {
-    /// News of the topic.
+    /// An event arrived.
     Told(News),
-    /// There may be something in the state.
+    /// The caller should poll the state.
     Look,
-    /// The deadline is over.
+    /// The deadline has passed.
     Over,
 }
 
-/// Hears one topic of one shard.
+/// A subscription to one topic of one shard.
 pub struct Listener {
     shard: ShardId,
     topic: Topic,
@@ -42,7 +42,7 @@ pub struct Listener {
 }
 
 impl Door {
-    /// Listens from now on. What was told before is in the shard's state.
+    /// Subscribes to future events. Earlier ones are reflected in the shard's state.
     pub(crate) fn listen(&self, shard: ShardId, topic: Topic) -> Listener {
         let news = self.groups.listen(shard, topic.clone());
         Listener::new(shard, topic, news)
@@ -69,13 +69,13 @@ impl Listener {
         }
     }
 
-    /// Whether it listens to this.
+    /// Returns whether this listens to the given shard and topic.
     pub(super) fn is_of(&self, shard: ShardId, topic: &Topic) -> bool {
         self.shard == shard && self.topic == *topic
     }
 
-    /// How the state has to be looked at first. Where news of a replica on this node are heard, what is not in
-    /// that replica's state yet will be told: it need not be asked what is committed.
+    /// Returns the consistency needed for the first read. With a local replica a local read suffices, because anything
+    /// that it has not applied yet will arrive as an event.
     pub(super) fn first_look(&self) -> Consistency {
         match self.news {
             Some(_) => Consistency::Local,
@@ -83,13 +83,13 @@ impl Listener {
         }
     }
 
-    /// What was told already.
+    /// Returns an event that has already arrived, if any.
     pub(super) fn told(&mut self) -> Option<News> {
-        // What was missed is in the state, which is looked at next.
+        // Missed events are reflected in the state, which the caller reads next.
         self.news.as_mut()?.try_next().ok()
     }
 
-    /// Waits for news, until it is time to look at the state.
+    /// Waits for an event or for the next time to poll.
     pub(crate) async fn next(&mut self, deadline: Instant) -> Heard {
         let Some(at) = self.pause.next(deadline) else {
             return Heard::Over;

@@ -1,7 +1,8 @@
-//! What an operator asks of the cluster's members: that a node hands its work over, that it takes work again,
-//! that one that is gone is forgotten; that a shard is led elsewhere, that all are spread evenly. Comes after the HTTP handlers; before the system group, whose leader
-//! moves replicas and leads. Guarantees: a node that holds a replica or still runs is never forgotten.
-//! Leaves to others: the moves (`cluster_raft::placement`), waiting for them (clients).
+//! Cluster administration: drains and removes members, transfers leadership, rebalances shards and raises the semantics
+//! version.
+//!
+//! These operations only record the request in the system group; `cluster_raft::placement` performs the moves. A member
+//! that is running or holds a replica is never removed.
 
 use cluster::codes;
 use cluster::outcome::Refusal;
@@ -12,10 +13,10 @@ use transport::{NodeId, ShardId};
 use super::{Door, DoorError};
 
 impl Door {
-    /// The member of that id or name; an id is a number as in JSON, or hexadecimal as in logs and errors.
+    /// Resolves a member by name or id. An id is decimal, as in JSON, or hexadecimal, as in logs.
     ///
     /// # Errors
-    /// `E-member-unknown`, or a name that several members have.
+    /// If no member matches (`E-member-unknown`) or the name is ambiguous.
     pub fn member(&self, text: &str) -> Result<NodeId, DoorError> {
         let system = self.system();
         let mut ids = system.members.keys();
@@ -32,20 +33,19 @@ impl Door {
             [one] => Ok(*one),
             [] => Err(DoorError::Refused(Refusal::new(
                 codes::MEMBER_UNKNOWN,
-                format!("there is no member `{text}`; `troupe cluster status` lists them"),
+                format!("unknown member `{text}`; `troupe cluster status` lists the members"),
             ))),
             several => Err(DoorError::BadRequest(format!(
-                "{} members have the name `{text}`; say the id of one, as `troupe cluster status` \
-                 shows it",
+                "{} members are named `{text}`; specify an id from `troupe cluster status`",
                 several.len()
             ))),
         }
     }
 
-    /// Lets a member hand its work over, or take work again.
+    /// Starts or stops draining a member.
     ///
     /// # Errors
-    /// The system group has no leader in time.
+    /// If the system group has no leader in time.
     pub async fn set_draining(&self, node: NodeId, draining: bool) -> Result<(), DoorError> {
         let state = match draining {
             true => MemberState::Draining,
@@ -55,10 +55,10 @@ impl Door {
             .await
     }
 
-    /// Forgets a member that is gone for good.
+    /// Removes a member permanently.
     ///
     /// # Errors
-    /// `E-member-in-use` while it runs or holds a replica, or the system group has no leader in time.
+    /// If it is running or holds a replica (`E-member-in-use`), or the system group has no leader in time.
     pub async fn remove_member(&self, node: NodeId) -> Result<(), DoorError> {
         let status = self.groups().status().await;
         let known = status.nodes.iter().find(|known| known.member.id == node);
@@ -66,7 +66,7 @@ impl Door {
             return Err(DoorError::Refused(Refusal::new(
                 codes::MEMBER_IN_USE,
                 format!(
-                    "node {} ({node}) runs; drain it, stop it, and then remove it",
+                    "node {} ({node}) is still running; drain and stop it before removing it",
                     known.member.name
                 ),
             )));
@@ -74,10 +74,10 @@ impl Door {
         self.change(SystemCommand::Remove { node }).await
     }
 
-    /// Asks that a node leads a shard from now on.
+    /// Requests a transfer of a shard's leadership.
     ///
     /// # Errors
-    /// `E-move-impossible` where it holds no replica of it, or the system group has no leader in time.
+    /// If the node holds no replica of the shard (`E-move-impossible`), or the system group has no leader in time.
     pub async fn transfer(&self, shard: ShardId, to: NodeId) -> Result<(), DoorError> {
         let place = Place {
             leader: Some(to),
@@ -88,24 +88,24 @@ impl Door {
             .await
     }
 
-    /// Has scripts mean what that version says from now on.
+    /// Raises the cluster's semantics version.
     ///
     /// # Errors
-    /// `E-semantics` where a member does not support it, or the system group has no leader in time.
+    /// If a member does not support it (`E-semantics`), or the system group has no leader in time.
     pub async fn raise_semantics(&self, to: u32) -> Result<(), DoorError> {
         self.change(SystemCommand::RaiseSemantics { to }).await
     }
 
-    /// What would have to move for replicas and leads to be even by number and by load.
+    /// Returns the placements that would balance replicas and leaders by count and load.
     #[must_use]
     pub fn uneven(&self) -> Vec<(ShardId, Place)> {
         self.groups().even_by_load()
     }
 
-    /// Asks for these places, and forgets all that was asked for before.
+    /// Requests these placements and cancels all earlier requests.
     ///
     /// # Errors
-    /// The system group has no leader in time.
+    /// If the system group has no leader in time.
     pub async fn rebalance(&self, places: Vec<(ShardId, Place)>) -> Result<(), DoorError> {
         let system = self.system();
         let asked = system.shards.iter().filter(|(_, one)| one.place.is_some());

@@ -1,8 +1,7 @@
-//! The one entry for everything from outside: HTTP, the bus and the command line. Hop 2 of a message:
-//! before it the HTTP handler or the bus, after it the raft group of the target's shard (here, or on the
-//! node that leads it). It stamps a message, finds its shard, proposes it, and tries again with the same
-//! sequence until its deadline, so that nothing is applied twice. Leaves to others: batching and
-//! durability (`cluster-raft`), what a message means (`cluster`).
+//! The gateway, through which client requests from HTTP and the bus enter the cluster.
+//!
+//! It stamps a request, finds its shard and proposes it to the leader. Retries until the deadline reuse the request's
+//! sequence number, so nothing is applied twice.
 
 mod about;
 mod arrivals;
@@ -91,14 +90,13 @@ pub use select::{Row, Select, Selected};
 pub use stories::{Known, Story};
 pub use together::{Group, Stood};
 
-/// How long the door tries to hand a request over before it says that it could not. Longer than any
-/// election, shorter than a client's patience.
+/// How long the gateway tries to reach a leader. Longer than an election and shorter than typical client timeouts.
 pub const HANDOVER_DEADLINE: Duration = Duration::from_secs(10);
 
 /// The key of the one instance of a worker without `key`.
 const DEFAULT_KEY: &str = "default";
 
-/// The door of one node.
+/// The gateway of a node.
 pub struct Door {
     groups: Groups,
     bus: Arc<dyn Bus>,
@@ -106,7 +104,7 @@ pub struct Door {
     limits: vm::Limits,
     message_bytes_max: usize,
     places: places::Places,
-    /// One past is computed at a time: turns of workers come first.
+    /// Allows one replay at a time, so that replays do not starve live turns.
     pasts: Semaphore,
     programs: programs::Programs<vm::Program>,
     lenses: lens::Lenses,
@@ -117,7 +115,7 @@ pub struct Door {
 }
 
 impl Door {
-    /// A door to the groups of a node, whose turns have the limits `of_turns`.
+    /// Creates a gateway. `of_turns` are the VM limits of the node's turns.
     #[must_use]
     pub fn new(
         groups: Groups,
@@ -143,57 +141,57 @@ impl Door {
         }
     }
 
-    /// A message of the bus was given up, because no worker can take it.
+    /// Counts a subscription message that was dropped because no worker can accept it.
     pub(crate) fn count_heard_refused(&self) {
         self.heard_refused.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// How many there were.
+    /// Returns the number of rejected subscription messages.
     #[must_use]
     pub fn heard_refused(&self) -> u64 {
         self.heard_refused.load(Ordering::Relaxed)
     }
 
-    /// What workers hear through this node, and how that stands.
+    /// Returns the status of the worker subscriptions on this node.
     #[must_use]
     pub fn subscriptions(&self) -> &Subscriptions {
         &self.subscriptions
     }
 
-    /// The groups behind it.
+    /// Returns the node's raft groups.
     #[must_use]
     pub fn groups(&self) -> &Groups {
         &self.groups
     }
 
-    /// Requests of clients under way now, and those that wait for a place.
+    /// Returns the numbers of in-flight and queued client requests.
     #[must_use]
     pub fn requests(&self) -> (u64, u64) {
         self.places.counts()
     }
 
-    /// The bus that it speaks on.
+    /// Returns the bus.
     #[must_use]
     pub fn bus(&self) -> &dyn Bus {
         &*self.bus
     }
 
-    /// Members, shard map, programs and names, as this node knows them.
+    /// Returns this node's copy of the system state: members, shard map, programs and names.
     #[must_use]
     pub fn system(&self) -> Arc<SystemState> {
         Arc::clone(&self.groups.system().borrow())
     }
 
-    /// What a message body may be.
+    /// Returns the VM limits, which also bound message bodies.
     #[must_use]
     pub fn limits(&self) -> &vm::Limits {
         &self.limits
     }
 
-    /// The shard that an address belongs to.
+    /// Returns the shard of an address.
     ///
     /// # Errors
-    /// The cluster has not begun yet.
+    /// If the cluster has not formed yet.
     pub fn shard_of(&self, address: &Address) -> Result<ShardId, DoorError> {
         let shard_count = self.system().shard_count;
         if shard_count == 0 {
@@ -202,10 +200,10 @@ impl Door {
         Ok(cluster::shard_of(address, shard_count))
     }
 
-    /// An address from the parts of a request.
+    /// Builds an address from the parts of a request.
     ///
     /// # Errors
-    /// A name or key that no worker can have.
+    /// If the namespace, name or key is invalid.
     pub fn address(
         &self,
         namespace: &str,
@@ -221,7 +219,7 @@ impl Door {
         })
     }
 
-    /// Stamps a request: its sequence at this door, its id, its time and its trace.
+    /// Assigns a request its sequence number, id, time and trace context.
     fn header(
         &self,
         trace: Option<&TraceContext>,
@@ -258,7 +256,7 @@ impl Door {
     }
 }
 
-/// Nanoseconds since 1970 by this machine's clock, for spans.
+/// Returns the local wall-clock time in Unix nanoseconds, for spans.
 pub(crate) fn unix_nanos() -> u64 {
     let since = SystemTime::now()
         .duration_since(UNIX_EPOCH)

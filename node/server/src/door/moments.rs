@@ -1,7 +1,4 @@
-//! A moment in the past of an instance, as people name it: the step that it stands for.
-//!
-//! Before it: `?at=`, `?from=`, `?to=`. After it: `past`. Guarantees: a time means the last step until then; a message
-//! means the step that took it.
+//! Parses a point in an instance's history (`?at=`, `?from=`, `?to=`) and resolves it to a step.
 
 use cluster::query::Until;
 use cluster::record::MessageFate;
@@ -10,16 +7,16 @@ use transport::{Address, MessageId};
 use super::questions::LastUntil;
 use super::{Consistency, Door, DoorError};
 
-/// A moment.
+/// A point in an instance's history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Moment {
     /// After this step.
     Step(u64),
-    /// So many steps before the last.
+    /// This many steps before the latest.
     Back(u64),
-    /// At this time, in milliseconds since 1970.
+    /// After the last step up to this time, in Unix milliseconds.
     Time(u64),
-    /// After the turn that took this message.
+    /// After the turn that processed this message.
     Message(MessageId),
 }
 
@@ -35,16 +32,17 @@ impl std::str::FromStr for Moment {
             _ => number(text).map(Moment::Step),
         };
         moment.ok_or_else(|| {
-            format!("`{text}` is no moment: give a step (41), steps from the end (-3), a time (@1700000000000, in milliseconds since 1970) or a message id")
+            format!("invalid point in history `{text}`; expected a step (41), an offset from the end (-3), a time \
+                     in Unix milliseconds (@1700000000000) or a message id")
         })
     }
 }
 
 impl Door {
-    /// The step of an instance that a moment stands for.
+    /// Resolves a point in an instance's history to a step number.
     ///
     /// # Errors
-    /// There is no such instance, or it took no such message.
+    /// If the instance does not exist or did not process the message.
     pub async fn step_at(&self, address: &Address, moment: Moment) -> Result<u64, DoorError> {
         let Some(shown) = self.instance(address, Consistency::Linearisable).await? else {
             return Err(self.unknown_instance(address).await);
@@ -60,21 +58,21 @@ impl Door {
                     MessageFate::Applied { step, .. } if known.record.to == *address => Some(step),
                     _ => None,
                 });
-                step.ok_or_else(|| DoorError::NotFound(format!("{address} took no message {id}")))
+                step.ok_or_else(|| DoorError::NotFound(format!("{address} did not process message {id}")))
             }
         }
     }
 
-    /// The last step of an instance at a moment.
+    /// Like [`Door::last_until`], but fails if there is no such step.
     async fn step_until(&self, address: &Address, until: Until) -> Result<u64, DoorError> {
         self.last_until(address, until).await?.ok_or_else(|| {
             DoorError::NotFound(format!(
-                "{address} had taken nothing then that is still kept"
+                "{address} has no retained step at or before that time"
             ))
         })
     }
 
-    /// The same; nothing where nothing is kept of it.
+    /// Returns the instance's last retained step up to `until`, if any.
     pub(super) async fn last_until(
         &self,
         address: &Address,
@@ -102,7 +100,7 @@ mod tests {
         let id = "8b1000000001a302469f12212d7bad45";
         assert_eq!(read(id), Ok(Moment::Message(id.parse().unwrap())));
         for wrong in ["", "-", "@", "soon", "1.5"] {
-            assert!(read(wrong).unwrap_err().contains("is no moment"), "{wrong}");
+            assert!(read(wrong).unwrap_err().contains("invalid point in history"), "{wrong}");
         }
     }
 }

@@ -1,8 +1,7 @@
-//! Past states of an instance: its recorded inputs are run again on this node, from the last frame or start before them.
+//! Reconstructs past states by replaying an instance's recorded inputs from the nearest frame or start.
 //!
-//! Before it: `replay`, `verify` and the demo. After it: `cluster::replay`. Guarantees: nothing is sent and nothing changes;
-//! one page of history is in memory at a time; one past is computed at a time, on a thread of its own. Leaves to others:
-//! what is shown of a state (`lens`).
+//! A replay has no side effects and holds one page of history in memory. A node runs one replay at a time, on a
+//! blocking thread.
 
 use std::collections::BTreeSet;
 
@@ -16,68 +15,68 @@ use super::questions::{Frame, History, LimitsSince, Program};
 use super::replaying::{ENGINE, program_of};
 use super::{Consistency, Door, DoorError};
 
-/// Steps of history that are read at a time.
+/// The number of history steps read per query.
 const PAGE: usize = 500;
-/// Bytes of states beyond which a page ends.
+/// The total size of states at which a result page ends.
 const PAGE_BYTES: usize = 8 << 20;
 
-/// A part of a history.
+/// A range of steps to replay.
 #[derive(Clone, Debug)]
 pub struct Stretch {
-    /// The first step that is wanted.
+    /// The first step to return.
     pub from: u64,
-    /// The last one.
+    /// The last step to return.
     pub to: u64,
-    /// How many at most.
+    /// The maximum number of steps to return.
     pub limit: usize,
-    /// A program in place of the recorded ones: the same inputs, given to other code.
+    /// An encoded program to run instead of the recorded ones.
     pub with: Option<Bytes>,
 }
 
-/// A step with what it left.
+/// A history step and the state after it.
 #[derive(Clone, Debug)]
 pub struct PastStep {
-    /// Its number.
+    /// The step number.
     pub number: u64,
-    /// What was recorded.
+    /// The history record.
     pub record: HistoryRecord,
-    /// The values of the open `withState` blocks after it, outermost first; none where nothing runs, or where its
-    /// beginning is not kept any more.
+    /// The values of the open `withState` blocks after the step, outermost first. `None` if no run is active or its
+    /// start is no longer retained.
     pub states: Option<Vec<KeptState>>,
 }
 
-/// Steps with their states.
+/// A page of replayed steps.
 #[derive(Debug, Default)]
 pub struct Past {
-    /// In their order.
+    /// The steps, oldest first.
     pub steps: Vec<PastStep>,
-    /// Where to go on, where there may be more.
+    /// The first step of the next page, if any.
     pub next: Option<u64>,
-    /// The first step that was not as recorded.
+    /// The first step whose replay differs from history.
     pub first_difference: Option<u64>,
 }
 
-/// What came of running all of a history again.
+/// The result of replaying a whole history.
 #[derive(Debug)]
 pub struct Verified {
-    /// Turns, and the first that differs.
+    /// The number of turns and the first difference.
     pub replayed: Replayed,
-    /// The first step that was run again; none where there is none.
+    /// The first replayed step, if any.
     pub from: Option<u64>,
-    /// Whether the first step of the instance is still kept.
+    /// Whether the history is retained from step 1.
     pub is_whole: bool,
-    /// Whether the last state is the present one; none where the instance went on meanwhile, or has no state.
+    /// Whether the replayed state equals the current one; `None` if the instance advanced meanwhile or has no state.
     pub is_present: Option<bool>,
 }
 
-/// What is done with each step that was run again; false ends the replay.
+/// A callback for each replayed step. Returning false stops the replay.
 pub(super) type See<S> = fn(&mut S, u64, HistoryRecord, &Replay<'static>) -> bool;
 
 impl Door {
-    /// Computes past states of an instance.
+    /// Reconstructs the states of an instance over a range of steps.
     ///
     /// # Errors
-    /// The shard cannot be read, or a program of the history is no longer kept.
+    /// If the shard cannot be read or a required program is no longer retained.
     pub async fn past(&self, address: &Address, stretch: Stretch) -> Result<Past, DoorError> {
         let shard = self.shard_of(address)?;
         let mut begins = 0;
@@ -128,10 +127,10 @@ impl Door {
         Ok(past)
     }
 
-    /// Runs all of the kept history again, and compares.
+    /// Replays the whole retained history and compares it with the recorded results.
     ///
     /// # Errors
-    /// As for [`Door::past`].
+    /// As for [`Door::past_states`].
     pub async fn verify(&self, address: &Address) -> Result<Verified, DoorError> {
         let shard = self.shard_of(address)?;
         let Some(present) = self.instance(address, Consistency::Linearisable).await? else {
@@ -175,7 +174,7 @@ impl Door {
         Replay::new(&ENGINE, address.clone(), self.limits.clone())
     }
 
-    /// Runs recorded steps again, from one on. `see` sees each of them with what it left.
+    /// Replays history from step `next`, calling `visit` after each step.
     pub(super) async fn run_again<S: Send + 'static>(
         &self,
         (shard, address, mut next): (ShardId, &Address, u64),
@@ -190,7 +189,7 @@ impl Door {
         let mut known = BTreeSet::new();
         loop {
             let steps = self.page_of_history(shard, address, next).await?;
-            // A page of large steps has fewer than were asked for.
+            // A page of large steps may be short, so only an empty page marks the end.
             let Some((last, _)) = steps.last() else {
                 return Ok((replay, seen));
             };
@@ -206,7 +205,7 @@ impl Door {
                 (replay, seen, goes_on)
             });
             let computed = computed.await.map_err(|error| DoorError::Unavailable {
-                detail: format!("a bug ended the replay: {error}"),
+                detail: format!("internal error in the replay: {error}"),
                 unknown: false,
             })?;
             let goes_on;
@@ -217,7 +216,7 @@ impl Door {
         }
     }
 
-    /// Makes a program known to a replay, or another one in its place.
+    /// Loads a program into a replay, substituting `with` if given.
     async fn teach(
         &self,
         shard: ShardId,
@@ -233,12 +232,12 @@ impl Door {
             Some(bytes) => replay
                 .add_program(program, &bytes)
                 .map_err(|error| failed(&error)),
-            // The step that needs it says so.
+            // The step that needs the missing program reports the error.
             None => Ok(()),
         }
     }
 
-    /// The bytes of a program that a shard holds.
+    /// Returns an encoded program from a shard.
     pub(super) async fn installed(
         &self,
         shard: ShardId,
@@ -259,7 +258,7 @@ impl Door {
         replay.resume(step, frame).map_err(|error| failed(&error))
     }
 
-    /// The last frame at a step or before it.
+    /// Returns the last frame at or before step `at`.
     pub(super) async fn frame(
         &self,
         shard: ShardId,
@@ -273,7 +272,7 @@ impl Door {
         self.ask(shard, frame, Consistency::Linearisable).await
     }
 
-    /// The first frame that is kept of an instance whose beginning is gone.
+    /// Returns the oldest retained frame of an instance whose start has been pruned.
     pub(super) async fn first_frame(
         &self,
         shard: ShardId,
@@ -313,7 +312,7 @@ impl Door {
         self.history(shard, address, from, PAGE).await
     }
 
-    /// Steps of a history.
+    /// Reads up to `limit` history steps, starting at `from`.
     pub(super) async fn history(
         &self,
         shard: ShardId,

@@ -1,7 +1,8 @@
-//! How many requests of clients a node has under way at a time. Beyond that they wait at the door, in their order,
-//! where they cost nothing but memory; one that has waited long enough is refused with a time to come back, and so is
-//! one that finds too many waiting. To refuse is nearly as dear as to do, so that a door that refused at once would
-//! do little else under an overload. Messages between workers do not pass here.
+//! Admission control: limits the number of in-flight client requests on a node.
+//!
+//! Excess requests wait in a FIFO queue. A request is rejected with a retry delay if it waits too long or the queue is
+//! full. Rejecting a request costs almost as much as serving it, so a gateway without the queue would do little else
+//! under overload. Messages between workers bypass admission control.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -11,23 +12,23 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::DoorError;
 
-/// What a door lets in. A node sets all of it (`requests_max`, `requests_waiting_max`, `message_kib_max`).
+/// The gateway's limits, from the settings `requests_max`, `requests_waiting_max` and `message_kib_max`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DoorLimits {
-    /// Requests under way at a time.
+    /// The maximum number of in-flight requests.
     pub requests_max: usize,
-    /// Requests that wait for a place at a time.
+    /// The maximum number of queued requests.
     pub waiting_max: usize,
-    /// Bytes of a message, where that is less than its shard takes.
+    /// The maximum message size in bytes. The shard's limit applies too.
     pub message_bytes_max: usize,
 }
 
-/// How long a request waits for a place.
+/// How long a request waits for a permit.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// When a refused client should come back: the finest that `Retry-After` can say.
+/// The suggested retry delay: the smallest that `Retry-After` can express.
 const RETRY_AFTER_MS: u64 = 1_000;
 
-/// Places for requests under way.
+/// The permits for in-flight requests.
 pub(super) struct Places {
     free: Semaphore,
     waiting: AtomicUsize,
@@ -45,7 +46,7 @@ impl Places {
         }
     }
 
-    /// Requests under way now, and those that wait.
+    /// Returns the numbers of in-flight and queued requests.
     pub(super) fn counts(&self) -> (u64, u64) {
         let free = self.free.available_permits();
         let waiting = self.waiting.load(Ordering::Relaxed);
@@ -53,10 +54,10 @@ impl Places {
         (under_way as u64, waiting as u64)
     }
 
-    /// A place, until it is dropped.
+    /// Acquires a permit, which is released on drop.
     ///
     /// # Errors
-    /// `E-busy`: none was free in time.
+    /// `E-busy` if the queue is full or no permit became free in time.
     pub(super) async fn take(&self) -> Result<SemaphorePermit<'_>, DoorError> {
         if let Ok(place) = self.free.try_acquire() {
             return Ok(place);
@@ -65,13 +66,13 @@ impl Places {
             return Err(busy());
         };
         match tokio::time::timeout(self.patience, self.free.acquire()).await {
-            Ok(place) => Ok(place.expect("the places of a door are never closed")),
+            Ok(place) => Ok(place.expect("the admission semaphore is never closed")),
             Err(_) => Err(busy()),
         }
     }
 }
 
-/// One that waits, until it is dropped: also where its client went away.
+/// Counts a queued request until it is dropped, which also covers client disconnects.
 struct Waiting<'a>(&'a AtomicUsize);
 
 impl<'a> Waiting<'a> {
@@ -90,7 +91,7 @@ impl Drop for Waiting<'_> {
 fn busy() -> DoorError {
     DoorError::Refused(Refusal {
         code: cluster::codes::BUSY.to_owned(),
-        message: "this node has as many requests under way as it can do soon".to_owned(),
+        message: "this node has too many requests in flight".to_owned(),
         retry_after_ms: Some(RETRY_AFTER_MS),
     })
 }

@@ -1,9 +1,7 @@
-//! Answers that a server outside posts once it has them.
+//! Accepts the asynchronous replies that external servers post to `/v1/answers/…`.
 //!
-//! Before it: `POST /v1/answers/…` at any node, with the address that the server was given. After it: the call that waits.
-//! Guarantees: who posts is told of success only when the answer is on the disks of a quorum; the first answer counts, and
-//! only the same one is taken again.
-//! Leaves to others: what a token is (the shard), the address (`Http`).
+//! Success is reported only after the reply is committed. The first reply wins; only an identical one is accepted
+//! again.
 
 use cluster::Outcome;
 use cluster::command::Command;
@@ -15,7 +13,7 @@ use vm::StepKey;
 use super::questions::PostedStep;
 use super::{Consistency, Door, DoorError};
 
-/// What an address names.
+/// A parsed callback address.
 struct Posted {
     shard: ShardId,
     step: StepKey,
@@ -47,10 +45,10 @@ impl Posted {
 }
 
 impl Door {
-    /// The reply to a call as it is logged.
+    /// Encodes the reply to a call for the log.
     ///
     /// # Errors
-    /// It is too large to be delivered.
+    /// If it is too large to be delivered.
     pub fn answer_body(&self, answer: vm::Data) -> Result<Body, DoorError> {
         let (body, max) = (Body::from_data(answer), cluster::limits::BODY_BYTES_MAX);
         match body.bytes().len() <= max {
@@ -59,12 +57,12 @@ impl Door {
         }
     }
 
-    /// Takes the answer to a request.
+    /// Delivers a reply that was posted to a callback address.
     ///
     /// # Errors
-    /// Nobody was given the address, or nobody waits any more.
+    /// If the address is unknown or the call is no longer open.
     pub async fn take_posted(&self, address: &str, answer: vm::Data) -> Result<(), DoorError> {
-        let unknown = || DoorError::NotFound("no request has this address".to_owned());
+        let unknown = || DoorError::NotFound("unknown callback address".to_owned());
         let posted = Posted::parse(address).ok_or_else(unknown)?;
         if !self.shards().contains(&posted.shard) {
             return Err(unknown());
@@ -75,7 +73,7 @@ impl Door {
             Consistency::Linearisable,
         );
         let (token, request) = asked.await?;
-        // Hashes are compared in the same time whatever differs.
+        // `blake3::Hash` compares in constant time.
         if token.map(blake3::Hash::from) != Some(posted.token.into()) {
             return Err(unknown());
         }

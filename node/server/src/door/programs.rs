@@ -1,19 +1,18 @@
-//! Decoded programs, for reads: an instance's state is shown with the program that it runs. Comes between a
-//! read and the bytes of a program. Guarantees: a program is decoded once while it is in use; count and bytes
-//! are bounded, the one that was not used for longest goes first; programs are named by their content, so what
-//! is kept is never wrong. Leaves to others: reading bytes.
+//! An LRU cache of decoded programs for reads, bounded by count and size.
+//!
+//! Programs are keyed by content hash, so entries never become stale.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use cluster::message::ProgramId;
 
-/// Programs that are kept at most.
+/// The maximum number of cached programs.
 const COUNT_MAX: usize = 64;
-/// Bytes of their encodings that are kept at most, unless one alone has more.
+/// The maximum total encoded size. A single larger program is still cached.
 const BYTES_MAX: usize = 32 << 20;
 
-/// A bounded number of values by the program that they were made of.
+/// An LRU cache keyed by program id.
 pub(super) struct Programs<T> {
     kept: Mutex<Kept<T>>,
 }
@@ -48,16 +47,16 @@ impl<T> Programs<T> {
         self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The program, where it is kept.
+    /// Returns the program if it is cached.
     pub(super) fn known(&self, id: ProgramId) -> Option<Arc<T>> {
         self.kept().used(id)
     }
 
-    /// The program, from what is kept or made by `decode`, which says how many bytes it took, where there
-    /// is one.
+    /// Returns the program, calling `decode` on a cache miss. `decode` returns the program and its encoded size, or
+    /// `None` if it does not exist.
     ///
     /// # Errors
-    /// As of `decode`.
+    /// The error of `decode`.
     pub(super) fn get<E>(
         &self,
         id: ProgramId,
@@ -66,7 +65,7 @@ impl<T> Programs<T> {
         if let Some(known) = self.kept().used(id) {
             return Ok(Some(known));
         }
-        // Not under the lock: others may go on with what is known.
+        // Decode outside the lock, so that cache hits are not blocked.
         let Some((value, bytes)) = decode()? else {
             return Ok(None);
         };
@@ -109,7 +108,7 @@ impl<T> Kept<T> {
 mod tests {
     use super::*;
 
-    /// Gets the program of that number; says whether it was decoded for that.
+    /// Gets a program and returns whether it had to be decoded.
     fn get(programs: &Programs<u8>, number: u8, bytes: usize) -> bool {
         let mut decoded = false;
         let found = programs.get(ProgramId([number; 32]), || {
@@ -129,7 +128,7 @@ mod tests {
         assert!(!get(&programs, 1, 10));
         let missing = programs.get(ProgramId([3; 32]), || Ok::<_, ()>(None));
         assert_eq!(missing, Ok(None));
-        assert!(get(&programs, 3, 10), "that it was missing is not kept");
+        assert!(get(&programs, 3, 10), "a missing program is not cached");
     }
 
     #[test]
@@ -141,11 +140,11 @@ mod tests {
         assert!(!get(&programs, 0, 1));
         assert!(get(&programs, 200, 1));
         assert!(!get(&programs, 0, 1));
-        assert!(get(&programs, 1, 1), "the oldest made room");
+        assert!(get(&programs, 1, 1), "the oldest entry was evicted");
         assert!(get(&programs, 201, BYTES_MAX + 1));
         assert!(
             !get(&programs, 201, BYTES_MAX + 1),
-            "one is kept, whatever its size"
+            "one entry is cached regardless of its size"
         );
         assert!(get(&programs, 0, 1));
         assert!(programs.kept().bytes <= BYTES_MAX);

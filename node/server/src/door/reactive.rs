@@ -1,5 +1,5 @@
-//! Reads of reactive functions: each is a command of the shard of the function's instance, which begins its
-//! run where it does not run and keeps it for a while. Comes after the HTTP handler; before `route`.
+//! Reads reactive functions. A read is a logged command, because it starts the function's instance if needed and keeps
+//! it alive.
 
 use cluster::command::{Command, ReadRequest};
 use cluster::message::Body;
@@ -11,11 +11,11 @@ use super::questions::Computed;
 use super::{Consistency, Delivery, Door, DoorError};
 
 impl Door {
-    /// Has a reactive function computed and kept up to date for a minute; returns once that is committed.
-    /// `source` is its instance, `arguments` the array that its key is made of.
+    /// Requests that a reactive function be computed and kept up to date for a minute, and waits for the commit.
+    /// `source` is its instance and `arguments` the array from which the key was derived.
     ///
     /// # Errors
-    /// `E-unknown-worker`, `E-reactive`, or no leader takes it in time.
+    /// `E-unknown-worker`, `E-reactive`, or if no leader accepts the request in time.
     pub async fn read_reactive(
         &self,
         source: &Address,
@@ -33,11 +33,11 @@ impl Door {
         self.admit(source, delivery, stamp, command).await
     }
 
-    /// The instance of a reactive function with its result as people see it: without `value` and `error` as
-    /// long as there is none.
+    /// Returns the instance of a reactive function and its result. The result has neither `value` nor `error` until it
+    /// is first computed.
     ///
     /// # Errors
-    /// No node answers in time, or the state cannot be read.
+    /// If no node responds in time or the state cannot be read.
     pub async fn reactive_result(
         &self,
         source: &Address,

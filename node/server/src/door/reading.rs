@@ -1,14 +1,12 @@
-//! Reads what clients send as messages, whichever way it came: HTTP or the bus. Comes after the bytes of a request;
-//! before `calls`. Guarantees: what is kept is what was sent, or the client is told why not. Leaves to others: whether
-//! the encoded message is too large.
+//! Parses message bodies from HTTP and the bus. A body that cannot be represented exactly is rejected.
 
 use super::{Door, DoorError};
 
 impl Door {
-    /// The message that some bytes are.
+    /// Parses a message body.
     ///
     /// # Errors
-    /// They are no text, no JSON, too large, or hold a number that would be rounded.
+    /// If it is not valid text or JSON, is too large, or contains a number that would be rounded.
     pub fn read_message(&self, bytes: &[u8]) -> Result<vm::Data, DoorError> {
         let text = vm::data::decode_text(bytes);
         let text = text.map_err(|error| DoorError::BadBody(error.to_string()))?;

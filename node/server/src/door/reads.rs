@@ -1,6 +1,6 @@
-//! Reads: any node answers for every instance, from its own replica where it has one. A replica first
-//! learns from the leader how far it must be (so that a read never goes back), unless the client is
-//! content with `Consistency::Local`. Comes after the query handlers; before `cluster::query`.
+//! Routes read queries to a local replica if there is one, otherwise to the shard's leader.
+//!
+//! For a linearisable read, a replica first obtains the read index from the leader and catches up to it.
 
 use std::sync::{Arc, Weak};
 
@@ -14,17 +14,18 @@ use super::questions::Question;
 use super::questions::asking::{AnyQuestion, Consistency, Pending, asked, failed};
 use super::{Door, DoorError, HANDOVER_DEADLINE};
 
-/// How long one node waits for another's answer before it looks for the leader again.
+/// How long to wait for a remote response before looking up the leader again.
 const READ_DEADLINE: std::time::Duration = std::time::Duration::from_millis(1500);
 
-/// By how much long answers give way to requests. More would have requests wait for the store, which such an answer reads.
+/// The nice increment for long queries. A higher value would make requests wait on the store that such a query is
+/// reading.
 const ASIDE_NICE: i32 = 5;
 
 impl Door {
-    /// Asks a shard: here where a replica is here, else the node that leads it.
+    /// Executes a query on a shard, retrying until the deadline.
     ///
     /// # Errors
-    /// No node answers in time, or the state cannot be read.
+    /// If no node responds in time or the state cannot be read.
     pub async fn ask<Q: Question>(
         &self,
         shard: ShardId,
@@ -32,7 +33,7 @@ impl Door {
         consistency: Consistency,
     ) -> Result<Q::Answer, DoorError> {
         let mut pending = Pending::new(question);
-        // Boxed: whoever asks is asked for himself, and so on, and the compiler follows all of them.
+        // Boxed to keep the futures of the many nested callers small and cheap to compile.
         Box::pin(self.find_answer(shard, &mut pending, consistency)).await?;
         Ok(pending.answer())
     }
@@ -55,7 +56,7 @@ impl Door {
                 Err(why) => why,
             };
             if !pause.rest_before(deadline).await {
-                let detail = format!("shard {shard} could not be read: {why}");
+                let detail = format!("cannot read shard {shard}: {why}");
                 return Err(DoorError::Unavailable {
                     detail,
                     unknown: false,
@@ -64,7 +65,7 @@ impl Door {
         }
     }
 
-    /// One attempt on this node; the inner error is worth another.
+    /// Makes one attempt on the local replica. The inner error is retryable.
     async fn ask_here(
         &self,
         shard: ShardId,
@@ -84,7 +85,7 @@ impl Door {
         }
     }
 
-    /// One attempt on the node that leads the shard; the inner error is worth another.
+    /// Makes one attempt on the shard's leader. The inner error is retryable.
     async fn ask_leader(
         &self,
         shard: ShardId,
@@ -104,14 +105,14 @@ impl Door {
     }
 }
 
-/// Computes beside the requests of clients: on a thread that the system gives less time than theirs.
+/// Runs `compute` on a thread with a lower priority than client requests.
 fn aside<T: Send>(compute: impl FnOnce() -> T + Send) -> T {
-    // Other requests of this thread go on elsewhere meanwhile.
+    // Lets the runtime move this thread's other tasks elsewhere.
     tokio::task::block_in_place(|| {
         std::thread::scope(|scope| {
             let thread = scope.spawn(|| {
                 if let Err(error) = rustix::process::nice(ASIDE_NICE) {
-                    tracing::debug!(%error, "a query runs at the priority of requests");
+                    tracing::debug!(%error, "cannot lower the priority of a query thread");
                 }
                 compute()
             });
@@ -122,9 +123,9 @@ fn aside<T: Send>(compute: impl FnOnce() -> T + Send) -> T {
     })
 }
 
-/// Answers the questions of other nodes from now on.
+/// Registers the handler for queries from other nodes.
 pub fn answer_queries(door: &Arc<Door>) {
-    // Weak: the groups keep the handler, and the door keeps the groups.
+    // Weak, because the gateway owns the groups, which own the handler.
     door.groups
         .set_handler(Arc::new(Handler(Arc::downgrade(door))));
 }
@@ -156,7 +157,7 @@ async fn reply(door: &Door, call: &[u8]) -> Bytes {
 }
 
 fn unreadable(shard: ShardId, error: &QueryError) -> DoorError {
-    let detail = format!("the state of shard {shard} cannot be read: {error}");
+    let detail = format!("cannot read the state of shard {shard}: {error}");
     DoorError::Unavailable {
         detail,
         unknown: false,

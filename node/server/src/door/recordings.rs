@@ -1,7 +1,7 @@
-//! Makes a recording of what instances were given: a file that `troupe test` plays.
+//! Exports the history of instances as a recording, which `troupe test` can replay.
 //!
-//! Before it: `record`. After it: `sandbox::recording`. Guarantees: every step was run again and gave what history says;
-//! a recording begins with a run, or where a worker waits as it does after its start. Leaves to others: writing files.
+//! Every step is replayed and checked against history. A recording starts at the start of a run, or at a step after
+//! which the worker waits at the same point as after its start.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,68 +18,69 @@ use vm::Program;
 use super::replaying::program_of;
 use super::{Consistency, Door, DoorError, Moment, Story};
 
-/// Steps of an instance in a recording at most.
+/// The maximum number of steps per instance.
 const STEPS_MAX: u64 = 10_000;
-/// Instances of a recording at most.
+/// The maximum number of instances.
 const INSTANCES_MAX: usize = 200;
 
 /// Whether the client of a request may read the worker of an address.
 pub(super) type MayRead<'a> = &'a (dyn Fn(&Address) -> bool + Sync);
 
-/// What is to be recorded.
+/// Selects the history to record.
 #[derive(Clone, Debug, Default)]
 pub struct Wanted {
-    /// These instances, and their children.
+    /// The instances to record, with their children.
     pub instances: Vec<Address>,
-    /// All that took a message of the story of this one.
+    /// Records every instance that processed a message of this message's story.
     pub story: Option<MessageId>,
-    /// The first moment; none: as early as history is kept.
+    /// The start; `None` for the oldest retained step.
     pub from: Option<Moment>,
-    /// The last one; none: now.
+    /// The end; `None` for now.
     pub until: Option<Moment>,
-    /// Places of personal data.
+    /// The paths of the properties to anonymize.
     pub hide: Vec<String>,
 }
 
-/// Steps of an instance.
+/// A range of an instance's steps.
 #[derive(Clone)]
 pub(super) struct Part {
     pub(super) of: Address,
     pub(super) first: u64,
     pub(super) last: u64,
-    /// Whether it may begin with the run where it cannot begin with its first step.
+    /// Whether the range may be extended back to the start of the run if a recording cannot start at `first`.
     pub(super) may_grow: bool,
 }
 
-/// A step with the time at which its input was sent, and the program of a run that it begins.
+/// A step, the send time of its input, and the program if the step starts a run.
 type Kept = (HybridTime, Step, Option<ProgramId>);
 
-/// What is gathered for a recording.
+/// The histories and programs collected for a recording.
 #[derive(Clone, Default)]
 struct Gathered {
     histories: BTreeMap<Address, Vec<Kept>>,
     programs: BTreeMap<ProgramId, Arc<Program>>,
 }
 
-/// What running a part of a history again has shown.
+/// The result of replaying a range of steps.
 pub(super) struct Ran {
     part: Part,
     pub(super) steps: Vec<(u64, HistoryRecord)>,
-    /// The run before the first step, with the step that left it.
+    /// The step before the range, with the snapshot of the run after it.
     pub(super) before: Option<(u64, HistoryRecord, Bytes)>,
     /// The program of that run.
     pub(super) program: Option<ProgramId>,
-    /// Its timers, with when they are due: those that were set since the replay began.
+    /// The due times of the run's timers. Includes only timers set since the replay started.
     pub(super) timers: BTreeMap<u64, u64>,
-    /// Its open subscriptions, likewise.
+    /// The run's open subscriptions. Includes only those opened since the replay started.
     pub(super) subscriptions: Subscriptions,
 }
 
 impl Door {
-    /// Records instances. Children and members of a story that the client may not read are left out.
+    /// Builds a recording. Children and story members that the client may not read are omitted.
     ///
     /// # Errors
-    /// There is no such instance or moment, its beginning is gone, or what is to be hidden cannot be.
+    /// If an instance or step does not exist, the start of a run is no longer retained, or a property cannot be
+    /// anonymized.
     pub async fn recording(
         &self,
         wanted: Wanted,
@@ -93,7 +94,7 @@ impl Door {
             let recording = compute(&gathered, Vec::new()).await?;
             let known = gathered.histories.len();
             for child in children(&recording, &gathered) {
-                // One that ended long ago is forgotten; what it said is an input then.
+                // A child that ended long ago has been pruned; its messages become external inputs.
                 if may_read(&child)
                     && let Some(part) = self.whole(&child).await?
                 {
@@ -109,7 +110,7 @@ impl Door {
         }
     }
 
-    /// The steps that are meant.
+    /// Resolves the selection to step ranges.
     async fn parts(&self, wanted: &Wanted, may_read: MayRead<'_>) -> Result<Vec<Part>, DoorError> {
         let mut parts = Vec::new();
         for address in &wanted.instances {
@@ -131,7 +132,7 @@ impl Door {
         Ok(parts)
     }
 
-    /// All that is kept of an instance.
+    /// Returns the range of an instance's retained steps.
     async fn whole(&self, address: &Address) -> Result<Option<Part>, DoorError> {
         let shown = self.instance(address, Consistency::Linearisable).await?;
         Ok(shown.map(|shown| Part {
@@ -142,7 +143,8 @@ impl Door {
         }))
     }
 
-    /// The messages of a story whose receivers the client may read. An id alone opens no other namespace.
+    /// Returns the messages of a story whose receivers the client may read. Knowing an id grants no access to other
+    /// namespaces.
     pub(super) async fn readable_story(
         &self,
         id: MessageId,
@@ -162,7 +164,7 @@ impl Door {
     ) -> Result<Vec<Part>, DoorError> {
         let story = self.readable_story(id, may_read).await?.ok_or_else(|| {
             DoorError::NotFound(format!(
-                "no shard knows a message {id}, or its history is gone"
+                "message {id} is unknown or its history is no longer retained"
             ))
         })?;
         let mut parts: BTreeMap<Address, Part> = BTreeMap::new();
@@ -184,7 +186,7 @@ impl Door {
         Ok(parts.into_values().collect())
     }
 
-    /// Reads steps of an instance, from the start of a run or from a state that a run can begin with.
+    /// Collects an instance's steps, from the start of a run or from a state in which a run can start.
     async fn gather(&self, gathered: &mut Gathered, part: Part) -> Result<(), DoorError> {
         if gathered.histories.len() >= INSTANCES_MAX {
             return Err(too_long(&format!("more than {INSTANCES_MAX} instances")));
@@ -194,7 +196,7 @@ impl Door {
         let is_moved = |record: &HistoryRecord| matches!(record.input, TurnInput::Moved { .. });
         let moved = ran.steps.iter().rev().find(|(_, record)| is_moved(record));
         if let Some((moved, _)) = moved {
-            // What other scripts did before it is no measure for those that it has now.
+            // Steps before a migration ran a different program, so the current one cannot replay them.
             ran.part.first = moved + 1;
             ran.part.may_grow = false;
             ran = self.run_part(shard, ran.part).await?;
@@ -223,7 +225,7 @@ impl Door {
         Ok(())
     }
 
-    /// The first step of a recording that begins in a run: its state before the first recorded one.
+    /// Builds the initial step of a recording that starts mid-run, from the state before the range.
     async fn begun(
         &self,
         gathered: &mut Gathered,
@@ -233,7 +235,7 @@ impl Door {
         let of = &ran.part.of;
         let gone = || {
             let what = format!(
-                "the state of {of} before step {} is not kept: record from a later step, with --from",
+                "the state of {of} before step {} is not retained; use --from to record from a later step",
                 ran.part.first
             );
             RecordingError::LateStart(what)
@@ -247,7 +249,7 @@ impl Door {
         Ok(Some((record.stamp.time, begun, Some(id))))
     }
 
-    /// The part from the last start before it on; where that is gone, from the first one within it.
+    /// Replays the range from the last start before it or, if that was pruned, from the first start within it.
     async fn run_from_start(&self, shard: ShardId, mut part: Part) -> Result<Ran, DoorError> {
         let first = part.first;
         let whole = self.whole(&part.of).await?;
@@ -258,8 +260,8 @@ impl Door {
         let before = starts.iter().rev().find(|number| **number <= first);
         let Some(start) = before.or(starts.first()).copied() else {
             let what = format!(
-                "{} is in the middle of its run at step {first}, and the beginning of the run is no longer kept: record \
-                 from a step after which it waits as it does after its start, with --from",
+                "{} is mid-run at step {first} and the start of the run is no longer retained; use --from to \
+                 choose a step after which it waits at the same point as after its start",
                 ran.part.of
             );
             return Err(RecordingError::LateStart(what).into());
@@ -268,7 +270,7 @@ impl Door {
         Ok(ran)
     }
 
-    /// Makes a program known.
+    /// Loads a program into `gathered` and returns it.
     async fn know(
         &self,
         gathered: &mut Gathered,
@@ -280,16 +282,16 @@ impl Door {
         }
         let bytes = self.installed(shard, id).await?;
         let decoded = bytes.map(|bytes| script::decode(&bytes));
-        let missing = || Err("it is no longer kept".to_owned());
+        let missing = || Err("it is no longer retained".to_owned());
         let program = decoded.unwrap_or_else(missing).map_err(|why| {
-            DoorError::NotFound(format!("the program {id} cannot be run again: {why}"))
+            DoorError::NotFound(format!("cannot replay program {id}: {why}"))
         })?;
         let program = Arc::new(program);
         gathered.programs.insert(id, Arc::clone(&program));
         Ok(program)
     }
 
-    /// The same from as early as the run before it is known to have all its timers.
+    /// Like [`Door::replay_part`], but starts at the oldest retained step if feasible, so that all timers are known.
     pub(super) async fn run_with_timers(
         &self,
         shard: ShardId,
@@ -305,7 +307,7 @@ impl Door {
         self.run_from(shard, part, true).await
     }
 
-    /// Runs a part of a history again.
+    /// Replays a range of steps from the nearest frame.
     pub(super) async fn run_part(&self, shard: ShardId, part: Part) -> Result<Ran, DoorError> {
         self.run_from(shard, part, true).await
     }
@@ -368,7 +370,7 @@ impl Door {
         match replay.replayed().first_difference {
             None => Ok(ran),
             Some(step) => Err(DoorError::ReplayDiffers(format!(
-                "step {step} of {of} does not give what was recorded"
+                "the replay of step {step} of {of} differs from history"
             ))),
         }
     }
@@ -381,7 +383,7 @@ fn begins_run(record: &HistoryRecord) -> bool {
     )
 }
 
-/// Runs all that was gathered, and writes down what came of it.
+/// Replays the collected steps and builds the recording.
 async fn compute(gathered: &Gathered, hide: Vec<String>) -> Result<Recording, DoorError> {
     let gathered = gathered.clone();
     let computed = tokio::task::spawn_blocking(move || {
@@ -404,7 +406,7 @@ async fn compute(gathered: &Gathered, hide: Vec<String>) -> Result<Recording, Do
         };
         Again::new(&programs).record(&mut recording)?;
         if !hide.is_empty() {
-            // What is hidden may be a part of addresses: runs are told by their ids then.
+            // Anonymizing may change addresses, so identify runs by id.
             let runs = recording.steps.iter().filter_map(|step| {
                 let id = begun.get(&(step.of.clone(), step.step))?;
                 Some(((step.run, step.step), gathered.programs.get(id)?.clone()))
@@ -416,13 +418,13 @@ async fn compute(gathered: &Gathered, hide: Vec<String>) -> Result<Recording, Do
         Ok::<_, RecordingError>(recording)
     });
     let computed = computed.await.map_err(|error| DoorError::Unavailable {
-        detail: format!("a bug ended the recording: {error}"),
+        detail: format!("internal error in the recording: {error}"),
         unknown: false,
     })?;
     Ok(computed?)
 }
 
-/// Children of the recorded instances that are not recorded.
+/// Returns the children of recorded instances that are not recorded yet.
 fn children(recording: &Recording, gathered: &Gathered) -> Vec<Address> {
     let Some(parent) = gathered.histories.keys().next() else {
         return Vec::new();
@@ -438,6 +440,6 @@ fn children(recording: &Recording, gathered: &Gathered) -> Vec<Address> {
 
 fn too_long(what: &str) -> DoorError {
     DoorError::BadRequest(format!(
-        "{what} are too many for a recording: choose a part with --from and --until"
+        "{what} exceed the limit of a recording; narrow the range with --from and --until"
     ))
 }

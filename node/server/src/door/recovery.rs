@@ -1,7 +1,7 @@
-//! What an operator asks of a cluster that lost a quorum: that a shard, or the system group, goes on from one
-//! node. Comes after the HTTP handlers; before the system group's log (shards), or this node's own system group.
-//! Guarantees: what has a quorum is left alone; what may be lost is told before anything is done. Leaves to
-//! others: making the replica fit, channels to and from the new incarnation (`cluster_raft`).
+//! Recovers a shard or the system group from a single replica after a permanent loss of quorum.
+//!
+//! A healthy group that has a quorum is never recovered, and the possible data loss is reported before anything
+//! changes.
 
 use cluster::codes;
 use cluster::outcome::Refusal;
@@ -11,32 +11,32 @@ use transport::{Incarnation, NodeId, ShardId};
 
 use super::{Door, DoorError};
 
-/// What a recovery would go on from, and what it would leave behind.
+/// The plan for recovering a shard.
 #[derive(Clone, Debug)]
 pub struct Recovery {
     /// The shard.
     pub shard: ShardId,
-    /// The life that it is in.
+    /// The current incarnation.
     pub incarnation: Incarnation,
-    /// The replica that it would go on from.
+    /// The surviving replica.
     pub from: ReplicaStatus,
-    /// The others, as they were heard last.
+    /// The last known status of the other replicas.
     pub others: Vec<ReplicaStatus>,
-    /// Whether it has stopped because its replicas differ.
+    /// Whether the shard has stopped because its replicas diverged.
     pub stopped: bool,
 }
 
 impl Door {
-    /// What the recovery of a shard would do.
+    /// Plans the recovery of a shard from the replica on `from`.
     ///
     /// # Errors
-    /// `E-has-quorum`, `E-recover-source` where the node cannot be gone on from, `E-shard-unknown`.
+    /// `E-has-quorum`, `E-shard-unknown`, or `E-recover-source` if that replica is unusable.
     pub async fn recovery(&self, shard: ShardId, from: NodeId) -> Result<Recovery, DoorError> {
         let system = self.system();
         let Some(assignment) = system.shards.get(&shard) else {
             return Err(refused(
                 codes::SHARD_UNKNOWN,
-                format!("there is no shard {shard}"),
+                format!("shard {shard} does not exist"),
             ));
         };
         let status = self.groups().status().await;
@@ -50,7 +50,7 @@ impl Door {
             return Err(refused(
                 codes::HAS_QUORUM,
                 format!(
-                    "{heard} of {} replicas of shard {shard} are heard: it goes on by itself",
+                    "{heard} of {} replicas of shard {shard} are reachable, so it recovers automatically",
                     replicas.len()
                 ),
             ));
@@ -60,8 +60,8 @@ impl Door {
             return Err(refused(
                 codes::RECOVER_SOURCE,
                 format!(
-                    "shard {shard} cannot go on from node {from}: it is silent, or holds no replica \
-                     that takes part"
+                    "cannot recover shard {shard} from node {from}: the node is unreachable or holds no active \
+                     replica"
                 ),
             ));
         };
@@ -74,10 +74,10 @@ impl Door {
         })
     }
 
-    /// Lets a shard go on from that replica.
+    /// Executes a recovery plan.
     ///
     /// # Errors
-    /// It was recovered meanwhile, or the system group has no leader in time.
+    /// If the shard was recovered in the meantime or the system group has no leader in time.
     pub async fn recover(&self, recovery: &Recovery) -> Result<(), DoorError> {
         self.change(SystemCommand::Recover {
             shard: recovery.shard,
@@ -87,24 +87,24 @@ impl Door {
         .await
     }
 
-    /// Lets this node go on alone as the system group. Only looks where `dry`.
+    /// Makes this node the only voter of the system group. With `dry`, only checks the preconditions.
     ///
     /// # Errors
-    /// `E-has-quorum`, or `E-recover-source` where `from` is another node.
+    /// `E-has-quorum`, or `E-recover-source` if `from` is not this node.
     pub async fn recover_system(&self, from: NodeId, dry: bool) -> Result<(), DoorError> {
         let groups = self.groups();
         if from.0 != groups.local() {
             return Err(refused(
                 codes::RECOVER_SOURCE,
                 format!(
-                    "only node {from} itself can go on as the system group: ask it, with --url"
+                    "the system group must be recovered on node {from} itself; send the request there with --url"
                 ),
             ));
         }
         if !groups.system_has_no_quorum() {
             return Err(refused(
                 codes::HAS_QUORUM,
-                "most voters of the system group are heard: it goes on by itself".to_owned(),
+                "a majority of the system group's voters is reachable, so it recovers automatically".to_owned(),
             ));
         }
         if dry {

@@ -1,7 +1,8 @@
-//! What a client's idempotency key is used for, as a digest: the shard knows a request again by it. Comes between a call
-//! and its command. Guarantees: a request whose JSON has its properties in another order is the same one, as soon as all
-//! nodes know that (version 2 of what scripts mean); what was sent before that is known again as it was sent. Leaves to
-//! others: keeping digests (`cluster::shard::idempotency`).
+//! Computes the request digest that a shard stores with an idempotency key, to detect reuse of the key for a different
+//! request.
+//!
+//! From semantics version 2, the order of JSON properties does not affect the digest. Requests from before that upgrade
+//! are still recognised by their original order.
 
 use cluster::codes;
 use cluster::command::Idempotency;
@@ -11,17 +12,17 @@ use vm::text::Text;
 
 use super::{Admitted, Delivery, Door, DoorError};
 
-/// In which order the properties of a request count.
+/// The order in which object properties are hashed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Order {
     /// As they were sent.
     Sent,
-    /// By their names, at any depth.
+    /// Sorted by name, at every depth.
     Sorted,
 }
 
 impl Order {
-    /// What a node counts by that follows another version.
+    /// Returns the opposite order.
     pub(super) fn other(self) -> Order {
         match self {
             Order::Sent => Order::Sorted,
@@ -31,7 +32,7 @@ impl Order {
 }
 
 impl Door {
-    /// How the first attempt of a request counts its properties.
+    /// Returns the property order for the first attempt of a request.
     pub(super) fn order(&self) -> Order {
         match self.supports(vm::semantics::sorts_request_properties) {
             true => Order::Sorted,
@@ -40,13 +41,13 @@ impl Door {
     }
 }
 
-/// Whether the key of a request was refused. The other order is worth an attempt then: the earlier request of the key
-/// may have come before an upgrade, or by a node that knew of its end earlier.
+/// Returns whether a request was rejected for reusing its key. The caller then retries with the other property order,
+/// because the original request may have been hashed on the other side of an upgrade.
 pub(super) fn is_reused(answer: &Result<Admitted, DoorError>) -> bool {
     matches!(answer, Err(DoorError::Refused(refusal)) if refusal.code == codes::KEY_REUSED)
 }
 
-/// The key of a request with a digest of what it is used for; each part stands behind its length.
+/// Returns the request's idempotency key and digest, if it has a key. Each hashed part is length-prefixed.
 pub(super) fn idempotency(
     delivery: &Delivery,
     order: Order,
@@ -73,7 +74,7 @@ pub(super) fn idempotency(
     })
 }
 
-/// The value with the properties of each object in the order of their names.
+/// Returns `value` with the properties of every object sorted by name.
 fn sorted(value: &Data) -> Data {
     let made = match value {
         Data::Array(array) => Data::array(array.items().iter().map(sorted).collect()),
@@ -87,7 +88,7 @@ fn sorted(value: &Data) -> Data {
         }
         other => return other.clone(),
     };
-    made.expect("it nests as deep as before")
+    made.expect("sorting does not change the nesting depth")
 }
 
 #[cfg(test)]

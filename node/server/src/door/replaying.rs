@@ -1,16 +1,13 @@
-//! What all who run turns again on a node have in common.
-//!
-//! Before it: past states, recordings, forks, queries. After it: `cluster::replay`. Guarantees: the engine that shards have.
-//! Leaves to others: reading histories.
+//! Helpers shared by past states, recordings, forks and queries, which all replay history.
 
 use cluster::ProgramId;
 use cluster::engine::script::ScriptEngine;
 use cluster::record::{HistoryRecord, TurnInput};
 
-/// Runs turns again.
+/// The engine for replays, the same one that shards use.
 pub(super) static ENGINE: ScriptEngine = ScriptEngine;
 
-/// The program that a run begins with or takes; none for any other step.
+/// Returns the program that a start, restart or migration step switches to.
 pub(super) fn program_of(record: &HistoryRecord) -> Option<ProgramId> {
     match &record.input {
         TurnInput::Start { program, .. }

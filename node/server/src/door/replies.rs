@@ -1,8 +1,6 @@
-//! `?wait=reply`: follows an accepted message until its worker has replied to it, or has ended.
+//! Implements `?wait=reply`: follows an accepted message until its worker replies or the run ends.
 //!
-//! Before it: the acknowledged message. After it: the client. Guarantees: a reply is kept with its message, so that any
-//! node can wait for it, and a repeated request gets the same; a run that ends without one is an answer at once.
-//! Leaves to others: waits for turns and ends (`waits`).
+//! The reply is stored with the message, so any node can wait for it and a retried request gets the same reply.
 
 use api::{JsonText, Outcome};
 use cluster::message::Body;
@@ -18,20 +16,20 @@ use super::waits::WAIT_MAX;
 use super::{Admitted, Door, DoorError};
 use crate::http::views;
 
-/// What a client is told that waited for a reply.
+/// The result of waiting for a reply.
 #[derive(Debug)]
 pub enum Replied {
-    /// The reply, or what the run completed with.
+    /// The reply, or the result of the run.
     Value(Body),
-    /// There will be none.
+    /// No reply will come.
     Never(Outcome),
 }
 
 impl Replied {
-    /// What the worker said.
+    /// Returns the reply as JSON.
     ///
     /// # Errors
-    /// `NoReply`, with what became of the message.
+    /// `NoReply`, with the message's outcome.
     pub fn value(self, admitted: &Admitted) -> Result<JsonText, DoorError> {
         let outcome = match self {
             Replied::Value(body) => return views::value(&body),
@@ -42,16 +40,16 @@ impl Replied {
         let error = error.map(|error| format!(": [{}] {}", error.code, error.message));
         let (to, id) = (&admitted.to, admitted.receipt.message);
         let (status, error) = (outcome.status, error.unwrap_or_default());
-        let detail = format!("{to} gave no reply to {id}: {status}{error}");
+        let detail = format!("{to} did not reply to {id}: {status}{error}");
         Err(DoorError::NoReply(detail, value))
     }
 }
 
 impl Door {
-    /// Waits for the reply to a message that was just accepted; none where the time is over.
+    /// Waits for the reply to a message that was just accepted. Returns `None` on timeout.
     ///
     /// # Errors
-    /// The shard cannot be read.
+    /// If the shard cannot be read.
     pub async fn wait_for_reply(
         &self,
         admitted: &mut Admitted,
@@ -61,10 +59,10 @@ impl Door {
         self.reply_to(id, at, admitted.listener.take()).await
     }
 
-    /// As [`Door::wait_for_reply`], for a message that was sent to `at` before.
+    /// Like [`Door::wait_for_reply`], for a message that was sent to `at` earlier.
     ///
     /// # Errors
-    /// As there.
+    /// If the shard cannot be read.
     pub async fn reply_to(
         &self,
         id: MessageId,
@@ -100,7 +98,7 @@ impl Door {
                 Awaited::Routed(_) | Awaited::Nothing => {}
             }
             look = match listener.next(deadline).await {
-                // The replica that told it has it.
+                // The local replica published the event, so a local read sees the change.
                 Heard::Told(_) => listener.first_look(),
                 Heard::Look => super::Consistency::Linearisable,
                 Heard::Over => return Ok(None),

@@ -1,4 +1,4 @@
-//! A new run of an instance with the state of the last one. Comes after the HTTP handler, before the shard.
+//! Restarts an instance: starts a new run with the state of the previous one.
 
 use cluster::codes;
 use cluster::command::{Command, RestartRequest};
@@ -8,17 +8,17 @@ use transport::Address;
 use super::repeats::{Order, idempotency};
 use super::{Delivery, Door, DoorError};
 
-/// The version of `vm::semantics` from which all nodes know the command.
+/// The first semantics version in which all nodes support restarts.
 const SINCE: u32 = 2;
 
 impl Door {
-    /// Restarts an instance; returns once that is committed. A request that is repeated with its key restarts it once.
+    /// Restarts an instance and waits for the commit. Retries with the same idempotency key restart it once.
     ///
     /// # Errors
-    /// There is no such instance, it has completed, or a node of the cluster runs an older program.
+    /// If the instance does not exist or has completed, or a node runs an earlier release.
     pub async fn restart(&self, target: &Address, delivery: &Delivery) -> Result<(), DoorError> {
         if self.system().semantics < SINCE {
-            let why = "instances can be restarted when all nodes run this version of troupe: see `troupe cluster semantics`";
+            let why = "restarting an instance requires all nodes to run this release; see `troupe cluster semantics`";
             return Err(DoorError::Refused(Refusal::new(codes::SEMANTICS, why)));
         }
         let key = idempotency(delivery, Order::Sent, b"restart", target, &[]);

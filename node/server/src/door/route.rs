@@ -1,6 +1,7 @@
-//! Hands a command to the leader of a shard, here or on the node that leads it. `cluster-raft` looks for
-//! the leader until the deadline, through elections and lost connections, always with the same door
-//! sequence, so that a command which did arrive is not applied a second time.
+//! Proposes commands to the leader of a shard or of the system group.
+//!
+//! `cluster_raft` retries through elections and lost connections until the deadline. It reuses the gateway sequence
+//! number, so a command is never applied twice.
 
 use std::time::Duration;
 
@@ -13,12 +14,12 @@ use transport::ShardId;
 
 use super::{Door, DoorError, HANDOVER_DEADLINE};
 
-/// The first pause between two looks.
+/// The initial delay between attempts.
 const PAUSE_MIN: Duration = Duration::from_millis(2);
-/// The longest pause between two looks: well below an election.
+/// The maximum delay between attempts, well below the duration of an election.
 const PAUSE_MAX: Duration = Duration::from_millis(40);
 
-/// Pauses that grow.
+/// Exponential backoff.
 #[derive(Debug)]
 pub(crate) struct Pause {
     next: Duration,
@@ -32,19 +33,19 @@ impl Default for Pause {
 }
 
 impl Pause {
-    /// Pauses from the first to the longest; each is twice as long as the one before.
+    /// Creates a backoff that doubles from `min` up to `max`.
     pub(crate) fn new(min: Duration, max: Duration) -> Pause {
         Pause { next: min, max }
     }
 
-    /// When the next pause ends; none where the deadline is over by then.
+    /// Returns when the next delay ends; `None` if that is past the deadline.
     pub(crate) fn next(&mut self, deadline: Instant) -> Option<Instant> {
         let end = Instant::now() + self.next;
         self.next = (self.next * 2).min(self.max);
         (end < deadline).then_some(end)
     }
 
-    /// Rests for a moment; false where the deadline is over.
+    /// Sleeps for the next delay. Returns false without sleeping if it would pass the deadline.
     pub(crate) async fn rest_before(&mut self, deadline: Instant) -> bool {
         let Some(end) = self.next(deadline) else {
             return false;
@@ -65,7 +66,7 @@ impl Door {
             .groups
             .submit(shard, vec![command], HANDOVER_DEADLINE)
             .await;
-        let what = || format!("shard {shard} did not take the request");
+        let what = || format!("shard {shard} did not accept the request");
         Ok(only(submitted.map_err(|error| refusal(error, &what()))?))
     }
 
@@ -78,12 +79,12 @@ impl Door {
             .groups
             .propose_system(vec![command], HANDOVER_DEADLINE)
             .await;
-        let what = || "the system group did not take the request".to_owned();
+        let what = || "the system group did not accept the request".to_owned();
         Ok(only(submitted.map_err(|error| refusal(error, &what()))?))
     }
 }
 
-/// The outcome of the one command that was proposed.
+/// Returns the outcome of a single proposed command.
 fn only<T>(mut outcomes: Vec<T>) -> T {
     let only = outcomes.pop().filter(|_| outcomes.is_empty());
     only.expect("one command has one outcome")

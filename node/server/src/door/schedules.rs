@@ -1,5 +1,6 @@
-//! Schedules as operators see and steer them. Comes after the HTTP handler, before the shard where the name is at home.
-//! Guarantees: runs are asked for by their times, and a time that has a run gets no other. Leaves to others: the runs.
+//! Inspects, pauses, triggers and backfills schedules.
+//!
+//! A scheduled run is keyed by its time, so each time has at most one run.
 
 use cluster::SystemState;
 use cluster::command::{Command, ScheduleOrder, ScheduleRequest};
@@ -11,40 +12,40 @@ use vm::schedule::{Overlap, Schedule, tick_name};
 use super::questions::{Instance, IsPaused, Missed, ScheduledRun};
 use super::{Consistency, Delivery, Door, DoorError, Shown};
 
-/// Runs that one request starts at most.
+/// The maximum number of runs per backfill request.
 const RUNS_MAX: usize = 1000;
 
-/// The schedule of a worker that serves its name.
+/// The status of a deployed worker's schedule.
 pub struct Scheduled {
-    /// The name.
+    /// The worker.
     pub name: Address,
-    /// What the script says.
+    /// The schedule defined by the script.
     pub schedule: Schedule,
-    /// Whether its times start no runs.
+    /// Whether the schedule is paused.
     pub is_paused: bool,
-    /// Its next time, in milliseconds since 1970.
+    /// The next scheduled time, in Unix milliseconds.
     pub next_ms: Option<u64>,
-    /// Its last time, and the run of that time where there is one.
+    /// The most recent scheduled time and its run, if any.
     pub last: Option<(u64, Option<Box<Shown>>)>,
-    /// The earlier run that works still, so that the last time started none.
+    /// The still-active earlier run that caused the most recent time to be skipped.
     pub left_out_for: Option<Address>,
-    /// The latest times that started no run.
+    /// The most recent times that started no run.
     pub missed: Vec<MissedTimes>,
 }
 
-/// Runs that an operator asked for.
+/// The runs of a trigger or backfill.
 pub struct ScheduledRuns {
-    /// In the order of their times.
+    /// The runs, ordered by scheduled time.
     pub runs: Vec<Address>,
-    /// How many of them were there before, as far as that is known.
+    /// The number of these runs that are known to have existed already.
     pub earlier: usize,
 }
 
 impl Door {
-    /// The schedules of a namespace, by name.
+    /// Returns the schedules of a namespace, ordered by worker name.
     ///
     /// # Errors
-    /// A shard cannot be read.
+    /// If a shard cannot be read.
     pub async fn schedules(&self, namespace: &Namespace) -> Result<Vec<Scheduled>, DoorError> {
         let mut schedules = Vec::new();
         for (name, id) in self.names(namespace) {
@@ -58,19 +59,19 @@ impl Door {
         Ok(schedules)
     }
 
-    /// The schedule of one name.
+    /// Returns the schedule of a worker.
     ///
     /// # Errors
-    /// No worker serves the name, it has none, or a shard cannot be read.
+    /// If the worker is not deployed or has no schedule, or a shard cannot be read.
     pub async fn schedule(&self, name: &Address) -> Result<Scheduled, DoorError> {
         let schedule = self.schedule_of(name).await?;
         self.scheduled(name.clone(), schedule).await
     }
 
-    /// Pauses a schedule, or lets it go on; returns once that is committed.
+    /// Pauses or resumes a schedule and waits for the commit.
     ///
     /// # Errors
-    /// As for [`Door::schedule`], or a node of the cluster runs an earlier release.
+    /// As for [`Door::schedule`], or if a node runs an earlier release.
     pub async fn pause_schedule(&self, name: &Address, paused: bool) -> Result<(), DoorError> {
         self.schedule_of(name).await?;
         let order = match paused {
@@ -80,21 +81,21 @@ impl Door {
         self.steer(name, order).await
     }
 
-    /// Starts a run now, as the clock would, unless one was started in the same second.
+    /// Starts a scheduled run now, unless one was started in the same second.
     ///
     /// # Errors
     /// As for [`Door::pause_schedule`].
     pub async fn trigger_schedule(&self, name: &Address) -> Result<ScheduledRuns, DoorError> {
         self.schedule_of(name).await?;
         let now_ms = self.groups.wall_ms();
-        // Keys of runs have whole seconds.
+        // Run keys have a resolution of one second.
         self.run_times(name, vec![now_ms - now_ms % 1000]).await
     }
 
-    /// Starts a run for each time from `from_ms` to `to_ms`, both included, or until now.
+    /// Starts a run for each scheduled time in `from_ms..=to_ms`. The end defaults to now.
     ///
     /// # Errors
-    /// As for [`Door::pause_schedule`]; the times are not past, or too many.
+    /// As for [`Door::pause_schedule`], or if the range ends in the future or has too many times.
     pub async fn backfill_schedule(
         &self,
         name: &Address,
@@ -104,7 +105,7 @@ impl Door {
         let now_ms = self.groups.wall_ms();
         let to_ms = to_ms.unwrap_or(now_ms);
         if to_ms > now_ms {
-            let detail = "the end is in the future: the clock will start those runs".to_owned();
+            let detail = "the end of the backfill range is in the future; the schedule will start those runs itself".to_owned();
             return Err(DoorError::BadRequest(detail));
         }
         let first = schedule.next_after(from_ms.saturating_sub(1));
@@ -114,7 +115,7 @@ impl Door {
         if times.len() > RUNS_MAX {
             let last = tick_name(times[RUNS_MAX - 1]);
             let detail = format!(
-                "{name} has more than {RUNS_MAX} times from then on: ask for those until {last} first"
+                "{name} has more than {RUNS_MAX} scheduled times in this range; backfill up to {last} first"
             );
             return Err(DoorError::BadRequest(detail));
         }
@@ -134,7 +135,7 @@ impl Door {
         })
     }
 
-    /// Whether there is such a run. A shard that cannot be read keeps nobody from starting the others.
+    /// Returns whether a run exists. An unreadable shard counts as no, so that it does not block the other runs.
     async fn is_there(&self, run: &Address) -> bool {
         let found = self.instance(run, Consistency::Linearisable).await;
         found.is_ok_and(|found| found.is_some())
@@ -200,7 +201,8 @@ impl Door {
         })
     }
 
-    /// The run of an earlier time that works still. A node of an earlier release does not tell.
+    /// Returns the active run of a time before `time_ms`. Nodes of an earlier release do not support this query, which
+    /// yields `None`.
     async fn works_since_before(
         &self,
         home: ShardId,
@@ -210,12 +212,12 @@ impl Door {
         let asked = ScheduledRun(name.clone());
         let works = self.ask(home, asked, Consistency::Linearisable).await;
         let works = works.ok().flatten()?;
-        // Keys of runs are times, whose texts have their order.
+        // Run keys are timestamps that sort lexicographically.
         (works.key()? < tick_name(time_ms).as_str()).then_some(works)
     }
 }
 
-/// Whether a program with a worker of that name was installed by then.
+/// Returns whether a program with this worker was installed by `time_ms`.
 fn was_there(system: &SystemState, name: &Address, time_ms: u64) -> bool {
     let mut programs = system.programs.values();
     programs.any(|program| {

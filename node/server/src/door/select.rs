@@ -1,7 +1,6 @@
-//! Looks through the instances of a worker with an expression, where their shard is.
+//! Evaluates a query expression over a worker's instances, on a node that holds their shard.
 //!
-//! Before it: `query`. After it: `lens`, for each instance. Guarantees: only what was chosen travels; a page takes
-//! milliseconds, so that requests of workers go on beside it. Leaves to others: bringing pages and shards together.
+//! Only matching rows cross the network. A page takes milliseconds, so a query does not starve other requests.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -21,62 +20,62 @@ use vm::worker::Phase;
 use super::replaying::{ENGINE, program_of};
 use super::{Door, Lens};
 
-/// Instances of a page.
+/// The maximum number of instances scanned per page.
 const PAGE: usize = 256;
-/// How long a page takes at most, but for its first instance.
+/// The time limit of a page. At least one instance is always scanned.
 const PAGE_TIME: Duration = Duration::from_millis(20);
-/// Steps that are run again at a time.
+/// The number of history steps read per batch during a replay.
 const STEPS: usize = 256;
-/// Values by which instances are counted, of one page.
+/// The maximum number of groups per page.
 const GROUPS_MAX: usize = 10_000;
 
-/// What is looked for.
+/// A query over the instances of a worker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Select {
     /// The name of the worker.
     pub name: Address,
-    /// Only what follows this one.
+    /// The last instance of the previous page.
     pub after: Option<Address>,
-    /// A function of state and instance. It gives `[value, rank]` or `[group]` of those that are chosen.
+    /// A function of the state and the instance. For a match, it returns `[value, rank]` or `[group]`.
     pub expression: String,
-    /// As the instances were then, in milliseconds since 1970; none: now.
+    /// The time at which to evaluate the query, in Unix milliseconds; `None` for now.
     pub at_ms: Option<u64>,
-    /// Rows at most; counting goes on without.
+    /// The maximum number of rows. Does not limit grouping.
     pub rows: usize,
 }
 
-/// What a page has.
+/// A page of query results.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Selected {
-    /// Instances that were looked at.
+    /// The number of instances scanned.
     pub looked_at: u64,
-    /// Those that were chosen.
+    /// The matching instances.
     pub rows: Vec<Row>,
-    /// How many were chosen of each group, by its JSON.
+    /// The number of matches in each group, keyed by the group's JSON.
     pub groups: BTreeMap<String, u64>,
-    /// For how many the expression threw, and what it threw first.
+    /// The number of instances for which the expression threw, and the first error.
     pub threw: (u64, Option<String>),
-    /// How many cannot be computed, since their history is gone.
+    /// The number of instances whose history at `at_ms` is no longer retained.
     pub gone: u64,
-    /// The last instance that was looked at; none at the end.
+    /// The cursor of the next page; `None` on the last page.
     pub next: Option<Address>,
 }
 
-/// An instance that was chosen.
+/// A matching instance.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Row {
-    /// Its address.
+    /// The instance.
     pub address: Address,
-    /// What was selected of it, as JSON.
+    /// The selected value, as JSON.
     pub value: String,
-    /// Its place, where there is one.
+    /// The value to rank by, if any.
     pub rank: Option<f64>,
 }
 
-/// A program, its run between two turns, and how it ended if it has.
+/// The program, snapshot and status of a run at a past step.
 type RunThen = (ProgramId, Option<Bytes>, InstanceStatus);
 
-/// An instance as it is or was.
+/// The state of an instance at the time of a query.
 enum Stands {
     As(Box<InstanceView>, Vec<Data>),
     NotThere,
@@ -84,7 +83,7 @@ enum Stands {
 }
 
 impl Door {
-    /// Looks at instances of a shard that is here.
+    /// Executes one page of a query on a local replica.
     pub(super) fn select_here(
         &self,
         reader: &dyn StateRead,
@@ -127,7 +126,7 @@ impl Door {
         Ok(page)
     }
 
-    /// An instance now, or at a moment.
+    /// Returns the state of an instance at `at_ms`, or now.
     fn stands(
         &self,
         reader: &dyn StateRead,
@@ -135,7 +134,7 @@ impl Door {
         at_ms: Option<u64>,
     ) -> Result<Stands, QueryError> {
         let step = match at_ms {
-            // One moment in all shards: what one shows, others have done.
+            // Use the hybrid time, which gives a causally consistent cut across shards.
             Some(at_ms) => {
                 let until = Until::Turn(HybridTime::new(at_ms, u16::MAX));
                 query::last_until(reader, &view.address, until)?.unwrap_or(0)
@@ -168,7 +167,7 @@ impl Door {
         Ok(Stands::As(Box::new(view), states.unwrap_or_default()))
     }
 
-    /// The run of an instance after a step, with its program; none where its beginning is gone.
+    /// Replays an instance up to `step`. Returns `None` if the required history was pruned or the replay differs.
     fn run_until(
         &self,
         reader: &dyn StateRead,

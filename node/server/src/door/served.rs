@@ -1,6 +1,6 @@
-//! What serves a name, and what is said where nothing does. Comes before everything that needs a worker;
-//! after a deploy. Guarantees: a name that another node has just deployed is found, and who misspells one is
-//! told what was meant. Leaves to others: decoding twice (`programs`).
+//! Resolves worker names to their active programs, and builds the errors for unknown workers and instances.
+//!
+//! A worker that was just deployed through another node is always found.
 
 use std::sync::Arc;
 
@@ -16,19 +16,20 @@ use super::questions::{self, Serving};
 use super::{Consistency, DEFAULT_KEY, Door, DoorError};
 
 impl Door {
-    /// Refuses a name that no worker serves. A program that serves it on the bus is spoken to there.
+    /// Returns the active program of a worker. External services are not workers; clients reach them on the bus
+    /// directly.
     ///
     /// # Errors
-    /// `E-unknown-worker`, or the home shard of the name cannot be read.
+    /// `E-unknown-worker`, or if the name's home shard cannot be read.
     pub async fn require_worker(&self, to: &Address) -> Result<ProgramId, DoorError> {
         let serving = self.serving(to).await?;
         serving.ok_or_else(|| self.unknown_worker(to))
     }
 
-    /// As [`Door::require_worker`], and lets messages through to what runs although its name was taken away.
+    /// Like [`Door::require_worker`], but also accepts a running instance of an undeployed worker.
     ///
     /// # Errors
-    /// As there.
+    /// As for [`Door::require_worker`].
     pub(super) async fn require_receiver(&self, to: &Address) -> Result<(), DoorError> {
         if self.serving(to).await?.is_some() {
             return Ok(());
@@ -43,26 +44,26 @@ impl Door {
         }
     }
 
-    /// The program that serves a name, where one does.
+    /// Returns the active program of a worker name, if any.
     ///
     /// # Errors
-    /// The home shard of the name cannot be read.
+    /// If the name's home shard cannot be read.
     pub async fn serving(&self, to: &Address) -> Result<Option<ProgramId>, DoorError> {
         let name = (to.namespace().clone(), to.name().to_owned());
         if let Some(active) = self.system().names.get(&name) {
             return Ok(Some(active.program));
         }
-        // This node may not have heard of the latest deploy yet; the name's home has.
+        // This node's system state may lag behind the latest deploy; the home shard does not.
         let bare = to.without_key();
         let home = self.shard_of(&bare)?;
         self.ask(home, Serving(bare), Consistency::Linearisable)
             .await
     }
 
-    /// A program that some shard holds; every shard holds each.
+    /// Returns a decoded program, from the cache or from the home shard of `of`.
     ///
     /// # Errors
-    /// The shard cannot be read, or does not hold it.
+    /// If the shard cannot be read or does not have the program.
     pub async fn program(&self, id: ProgramId, of: &Address) -> Result<Arc<Program>, DoorError> {
         if let Some(known) = self.programs.known(id) {
             return Ok(known);
@@ -78,19 +79,19 @@ impl Door {
             None => Ok(None),
         };
         let unreadable = |why: String| DoorError::Unavailable {
-            detail: format!("the program {id} cannot be read: {why}"),
+            detail: format!("cannot read program {id}: {why}"),
             unknown: false,
         };
         let program = self.programs.get(id, decode).map_err(unreadable)?;
-        program.ok_or_else(|| unreadable(format!("shard {shard} does not hold it")))
+        program.ok_or_else(|| unreadable(format!("it is not installed in shard {shard}")))
     }
 
-    /// The instance that a start of a bare name means, where its worker says so: the one of a daemon without
-    /// `key`, or that of the first message of a worker with `key`. It may live in another shard than the name, and
-    /// only its own shard knows whether it runs.
+    /// Resolves the target of a start without a key: the default instance of an unkeyed daemon, or the instance that
+    /// the `key` function derives from the first message. The start must go to that instance's shard, which alone knows
+    /// whether it is running.
     ///
     /// # Errors
-    /// The program cannot be read, or `key` has no key for the message.
+    /// If the program cannot be read or the `key` function fails.
     pub(super) async fn start_target(
         &self,
         to: &Address,
@@ -107,7 +108,7 @@ impl Door {
             (Some(options), Some(message)) if options.keyed() => {
                 let key = program.key_of(name, message, &self.limits);
                 let key = key.map_err(|error| {
-                    let detail = format!("the `key` of {name} has no key for the message: {error}");
+                    let detail = format!("the `key` function of {name} returned no key for the message: {error}");
                     DoorError::Refused(Refusal::new(codes::KEY_FAILED, detail))
                 })?;
                 Ok(to.with_key(key)?)
@@ -119,7 +120,7 @@ impl Door {
         }
     }
 
-    /// The names of a namespace that workers serve, as this node knows them.
+    /// Returns the deployed worker names of a namespace, from this node's system state.
     #[must_use]
     pub fn names(&self, namespace: &Namespace) -> Vec<(String, ProgramId)> {
         let system = self.system();
@@ -129,7 +130,7 @@ impl Door {
             .collect()
     }
 
-    /// Says that no worker serves a name, and which one may be meant.
+    /// Returns the error for an unknown worker, with the closest deployed name.
     pub(super) fn unknown_worker(&self, to: &Address) -> DoorError {
         DoorError::UnknownWorker {
             name: to.name().to_owned(),
@@ -137,14 +138,14 @@ impl Door {
         }
     }
 
-    /// Says that there is no such instance, and where to look.
+    /// Returns the error for an unknown instance, with a hint that fits its worker.
     pub async fn unknown_instance(&self, address: &Address) -> DoorError {
         let name = address.name();
         let serving = self.serving(address).await.ok().flatten();
         let hint = match serving {
             None => match self.guess(address) {
-                Some(guess) => format!("no worker `{name}` is deployed: did you mean `{guess}`?"),
-                None => format!("no worker `{name}` is deployed; `troupe list` shows what runs"),
+                Some(guess) => format!("no worker `{name}` is deployed; did you mean `{guess}`?"),
+                None => format!("no worker `{name}` is deployed; `troupe list` shows the existing instances"),
             },
             Some(id) => {
                 let program = self.program(id, address).await.ok();
@@ -154,11 +155,12 @@ impl Door {
                 match options {
                     Some(options) if options.reactive => {
                         format!(
-                            "{name} is a reactive function: `troupe watch {name} ARGS` reads it"
+                            "{name} is a reactive function; read it with `troupe watch {name} ARGS`"
                         )
                     }
                     Some(options) if is_default && (options.keyed() || !options.daemon) => format!(
-                        "{name} may have many instances: name one, {name}/KEY; `troupe list {name}` shows them"
+                        "{name} can have many instances; specify one as {name}/KEY, or list them with `troupe \
+                         list {name}`"
                     ),
                     _ => format!("`troupe list {name}` shows its instances"),
                 }

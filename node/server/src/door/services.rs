@@ -1,7 +1,7 @@
-//! Which services scripts name, and who listens for them on the bus.
+//! Lists the external services that scripts use, and their subscribers on the bus.
 //!
-//! Before it: a deploy, and `services`. After it: the bus, which tells without a word to the services.
-//! Guarantees: a service is said to be missing only where the bus knows that. Leaves to others: asking services.
+//! Nothing is sent to the services. A service is reported as missing only if the bus confirms that it has no
+//! subscriber.
 
 use std::collections::BTreeSet;
 
@@ -13,10 +13,10 @@ use transport::{Address, Listeners, Namespace};
 use super::{Door, DoorError};
 
 impl Door {
-    /// The services that the workers of a namespace name.
+    /// Returns the services that the workers of a namespace use.
     ///
     /// # Errors
-    /// A program cannot be read.
+    /// If a program cannot be read.
     pub async fn services(&self, namespace: &Namespace) -> Result<Vec<ServiceView>, DoorError> {
         let workers = self.names(namespace);
         let mut used = BTreeSet::new();
@@ -31,7 +31,7 @@ impl Door {
         Ok(self.listening(namespace, services).await)
     }
 
-    /// Who listens for services. A name that no address can have is left out: nothing can be sent there.
+    /// Returns the subscribers of each service. Names that are not valid addresses are skipped.
     pub async fn listening(
         &self,
         namespace: &Namespace,
@@ -44,7 +44,7 @@ impl Door {
 
     async fn listening_to(&self, service: Address) -> ServiceView {
         let subject = self.groups.subjects().service(&service);
-        // A bus that is away knows nothing.
+        // A bus error means that the subscribers are unknown.
         let listeners = self.bus.listeners(subject.clone()).await.unwrap_or(None);
         ServiceView {
             name: service.name().to_owned(),

@@ -1,6 +1,6 @@
-//! Finds what a name or key means that people typed. `é` is one character or two, as a keyboard or a file system has it,
-//! and looks the same. Comes between the parts of a request and its address. Guarantees: what exists exactly as it was
-//! typed is meant; a text of ASCII costs nothing. Leaves to others: what scripts compare, which is exact.
+//! Resolves names and keys that differ only in Unicode normalization, such as `é` typed as one code point or as two.
+//!
+//! An exact match always wins, and ASCII input needs no lookup. Comparisons in scripts remain exact.
 
 use transport::{Address, Namespace};
 use vm::data::spellings;
@@ -9,7 +9,7 @@ use super::questions::Output;
 use super::{Consistency, Door, DoorError};
 
 impl Door {
-    /// The worker that a name means: the one of that name, or one whose name only is written with other characters.
+    /// Returns the deployed name that is a Unicode variant of `typed`, unless `typed` itself is deployed.
     pub(super) fn name_meant(&self, namespace: &Namespace, typed: &str) -> Option<String> {
         let system = self.system();
         let has = |name: &str| {
@@ -20,22 +20,22 @@ impl Door {
         others.find(|other| has(other) && !has(typed))
     }
 
-    /// The instance that an address means.
+    /// Returns the existing instance whose key is a Unicode variant of the typed one, or else `typed`.
     ///
     /// # Errors
-    /// A shard cannot be read.
+    /// If a shard cannot be read.
     pub async fn meant(&self, typed: Address) -> Result<Address, DoorError> {
         let others = spellings(typed.key().unwrap_or_default());
         if others.is_empty() || self.is_known(&typed, Consistency::Local).await? {
             return Ok(typed);
         }
         for key in others {
-            // One that is too long for a key is none.
+            // This variant is too long to be a key.
             let Ok(other) = typed.with_key(key) else {
                 continue;
             };
             if self.is_known(&other, Consistency::Linearisable).await? {
-                // The first look may have been at a replica that was behind.
+                // The first read was local and may have been stale.
                 let was_there = self.is_known(&typed, Consistency::Linearisable).await?;
                 return Ok(if was_there { typed } else { other });
             }
@@ -44,7 +44,7 @@ impl Door {
     }
 
     async fn is_known(&self, address: &Address, how: Consistency) -> Result<bool, DoorError> {
-        // A page with nothing in it: the instance itself would come with its whole state.
+        // Request an empty outbox page, because reading the instance would transfer its whole state.
         let nothing = Output {
             address: address.clone(),
             from: u64::MAX,

@@ -1,5 +1,6 @@
-//! What became of a message, and the story that it belongs to, gathered from all shards: a message's id
-//! begins with the tag of its story, so every shard finds its part without an index.
+//! Collects the records of a message, or of its whole story, from all shards.
+//!
+//! A message id starts with its story's tag, so each shard finds its part without an index.
 
 use cluster::record::{MessageFate, MessageRecord};
 use futures::future::try_join_all;
@@ -8,25 +9,25 @@ use transport::{MessageId, ShardId, Stamp, TraceContext};
 use super::questions::{self, Message};
 use super::{Consistency, Door, DoorError};
 
-/// Messages of one story that are gathered at most: a daemon's story may never end.
+/// The maximum number of messages collected per story. A daemon's story may never end.
 pub(super) const STORY_MESSAGES_MAX: usize = 10_000;
 
-/// Causes of a message that are looked up one by one where its story is longer than that.
+/// The maximum number of ancestors looked up individually if a story is truncated.
 const CAUSES_MAX: usize = 100;
 
-/// What one shard knows of a message.
+/// One shard's record of a message.
 #[derive(Clone, Debug)]
 pub struct Known {
     /// The shard.
     pub shard: ShardId,
-    /// What it recorded.
+    /// The record.
     pub record: MessageRecord,
-    /// The message's `type`, or what kind of input it was.
+    /// The message's `type`, or the kind of input.
     pub kind: String,
 }
 
 impl Known {
-    /// How much it says about the end of the message's way.
+    /// Returns how far the message had progressed in this shard; higher is further.
     #[must_use]
     pub fn rank(&self) -> u8 {
         match self.record.fate {
@@ -37,24 +38,24 @@ impl Known {
     }
 }
 
-/// All that the shards know of one story.
+/// The messages that follow from one request.
 #[derive(Clone, Debug)]
 pub struct Story {
-    /// Its first message.
+    /// The first message.
     pub root: MessageId,
-    /// The trace that it is exported under.
+    /// The story's trace context.
     pub trace: Option<TraceContext>,
-    /// Its messages, in the order of time.
+    /// The messages, ordered by time.
     pub messages: Vec<Known>,
     /// Whether the story reaches the limit of messages, so that messages may be missing.
     pub is_truncated: bool,
 }
 
 impl Door {
-    /// What is known of a message where it came furthest: the shard that routed it on knows it too.
+    /// Returns the most advanced record of a message. A shard that only routed it has a record too.
     ///
     /// # Errors
-    /// A shard cannot be read.
+    /// If a shard cannot be read.
     pub async fn message(&self, id: MessageId) -> Result<Option<Known>, DoorError> {
         let known = self.message_everywhere(id).await?;
         Ok(known.into_iter().max_by_key(Known::rank))
@@ -73,11 +74,11 @@ impl Door {
         Ok(try_join_all(asked).await?.into_iter().flatten().collect())
     }
 
-    /// The story of a message; none where no shard knows it. Of one that is too long, how it came to the message
-    /// and what followed.
+    /// Returns the story of a message; `None` if no shard has it. If truncation would omit the message, returns its
+    /// ancestors and the later messages instead.
     ///
     /// # Errors
-    /// A shard cannot be read.
+    /// If a shard cannot be read.
     pub async fn story(&self, id: MessageId) -> Result<Option<Story>, DoorError> {
         let known = self.message_everywhere(id).await?;
         let Some(first) = known.first() else {
@@ -102,7 +103,7 @@ impl Door {
         }))
     }
 
-    /// A message behind those that caused each other up to it, the nearest [`CAUSES_MAX`] of them.
+    /// Returns a message preceded by its nearest [`CAUSES_MAX`] ancestors.
     async fn causes(&self, known: Vec<Known>) -> Result<Vec<Known>, DoorError> {
         let mut chain = vec![known];
         while chain.len() <= CAUSES_MAX
@@ -115,7 +116,7 @@ impl Door {
         Ok(chain.into_iter().rev().flatten().collect())
     }
 
-    /// Messages of a story in the order of time; those after one of them where one is named.
+    /// Returns the messages of a story ordered by time, starting after `after` if given.
     async fn messages_after(
         &self,
         stamp: &Stamp,
@@ -162,7 +163,7 @@ impl Door {
         Ok(part)
     }
 
-    /// All shards of the cluster.
+    /// Returns the ids of all shards.
     #[must_use]
     pub fn shards(&self) -> Vec<ShardId> {
         (0..self.system().shard_count).map(ShardId).collect()

@@ -1,7 +1,6 @@
-//! What several instances were at one moment, the same for all of them.
+//! Reconstructs several instances at one causally consistent point in time.
 //!
-//! Before it: `replay` of several instances, or of a story. After it: `past`, for each. Guarantees: none shows what came of
-//! something that another had not done by then. Leaves to others: what was on its way between them.
+//! No instance shows the effect of a step that another has not taken yet. Messages in flight are not shown.
 
 use std::collections::BTreeSet;
 
@@ -13,28 +12,28 @@ use super::questions::TakenAt;
 use super::recordings::MayRead;
 use super::{Consistency, Door, DoorError, Moment, PastStep, Stretch};
 
-/// Instances that are computed for one answer.
+/// The maximum number of instances per request.
 const INSTANCES_MAX: usize = 200;
 
-/// Which instances, and when.
+/// Selects instances and a point in time.
 #[derive(Clone, Debug, Default)]
 pub struct Group {
-    /// By name.
+    /// The explicitly named instances.
     pub instances: Vec<Address>,
-    /// All that took part in what this message led to.
+    /// Adds every instance that processed a message of this message's story.
     pub story: Option<MessageId>,
-    /// A step is one of the first instance; none: as they are.
+    /// The point in time; `None` for now. A step number refers to the first instance.
     pub when: Option<Moment>,
 }
 
-/// An instance with the last step that it had taken; none where it began later.
+/// An instance and its last step up to the point in time; `None` if it started later.
 pub type Stood = (Address, Option<PastStep>);
 
 impl Door {
-    /// What the instances were, in the order in which they were named.
+    /// Returns the states of the selected instances, in request order.
     ///
     /// # Errors
-    /// A moment or an instance is not known, or no longer kept.
+    /// If an instance or the point in time is unknown or no longer retained.
     pub async fn together(
         &self,
         group: Group,
@@ -49,7 +48,7 @@ impl Door {
         instances.retain(|address| seen.insert(address.clone()));
         if instances.len() > INSTANCES_MAX {
             let what = format!(
-                "{} instances; at most {INSTANCES_MAX} are shown",
+                "{} instances were selected; the limit is {INSTANCES_MAX}",
                 instances.len()
             );
             return Err(DoorError::BadRequest(what));
@@ -70,14 +69,14 @@ impl Door {
     ) -> Result<Vec<Address>, DoorError> {
         let story = self.readable_story(id, may_read).await?;
         let story =
-            story.ok_or_else(|| DoorError::NotFound(format!("no shard knows a message {id}")))?;
+            story.ok_or_else(|| DoorError::NotFound(format!("message {id} not found")))?;
         let messages = story.messages.into_iter();
         let took =
             messages.filter(|known| matches!(known.record.fate, MessageFate::Applied { .. }));
         Ok(took.map(|known| known.record.to).collect())
     }
 
-    /// The time of all shards that a moment means.
+    /// Resolves a point in history to a hybrid time, which is comparable across shards.
     async fn moment(
         &self,
         first: Option<&Address>,
@@ -94,19 +93,19 @@ impl Door {
                     Some((to, MessageFate::Applied { step, .. })) => (to, step),
                     _ => {
                         return Err(DoorError::NotFound(format!(
-                            "no instance took a message {id}"
+                            "no instance processed message {id}"
                         )));
                     }
                 }
             }
             (Some(step), Some(first)) => (first.clone(), self.step_at(first, step).await?),
             (Some(_), None) => {
-                let what = "a step needs an instance that took it".to_owned();
+                let what = "a step number requires at least one instance".to_owned();
                 return Err(DoorError::BadRequest(what));
             }
         };
         let shard = self.shard_of(&address)?;
-        let gone = format!("step {step} of {address} is not kept");
+        let gone = format!("step {step} of {address} is not retained");
         let taken = self.ask(shard, TakenAt { address, step }, Consistency::Linearisable);
         taken.await?.ok_or(DoorError::NotFound(gone))
     }
@@ -135,7 +134,7 @@ impl Door {
         let past = self.past(address, stretch).await?;
         match past.first_difference {
             Some(step) => Err(DoorError::NotFound(format!(
-                "step {step} of {address} does not give what was recorded, so what follows is not shown"
+                "the replay of step {step} of {address} differs from history, so later states are unavailable"
             ))),
             None => Ok(past.steps.into_iter().next()),
         }

@@ -1,6 +1,7 @@
-//! Waits until all nodes run one release. Deploys come before it, since what this node's compiler makes may have
-//! something that an earlier program cannot read: replicas would differ. Guarantees: nothing is installed that a member
-//! refuses. Left to others: putting the newer version in force (`cluster_raft::placement`).
+//! Guards features that require all nodes to run the current release.
+//!
+//! This node's compiler may produce programs that an earlier release cannot read, which would make replicas diverge. A
+//! deploy therefore waits until the latest semantics version is active.
 
 use std::time::Duration;
 
@@ -9,20 +10,20 @@ use cluster::outcome::Refusal;
 
 use super::{Door, DoorError};
 
-/// How long a deploy waits for an upgrade that is about to end.
+/// How long a deploy waits for an upgrade to finish.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 impl Door {
-    /// Whether the cluster follows this version of what scripts mean, so that every member knows what came with it.
+    /// Returns whether the active semantics version, and therefore every member, supports `feature`.
     pub(super) fn supports(&self, feature: fn(u32) -> bool) -> bool {
         feature(self.system().semantics)
     }
 
-    /// Returns once the cluster follows the version of what scripts mean that this node's compiler writes for. A single
-    /// node puts it in force a moment after its upgrade.
+    /// Waits until the cluster uses the semantics version that this node's compiler targets. A single node activates it
+    /// shortly after its upgrade.
     ///
     /// # Errors
-    /// `E-semantics` where nodes of an earlier release still serve after some seconds.
+    /// `E-semantics` if nodes of an earlier release are still serving after the timeout.
     pub(super) async fn await_one_release(&self) -> Result<(), DoorError> {
         let mut states = self.groups.system();
         let is_one = states.wait_for(|state| state.semantics >= vm::semantics::LATEST);
@@ -33,12 +34,12 @@ impl Door {
         }
     }
 
-    /// Why something is refused that nodes of an earlier release could not read.
+    /// Returns the error for a request that nodes of an earlier release cannot process.
     pub(super) fn not_one_release(&self) -> DoorError {
         DoorError::Refused(Refusal::new(
             codes::SEMANTICS,
-            "nodes of an earlier release still serve, and could not read this: ask one of them, or wait for the end of \
-             the upgrade",
+            "nodes of an earlier release are still serving and cannot process this request; send it to one of \
+             them, or wait for the upgrade to finish",
         ))
     }
 }

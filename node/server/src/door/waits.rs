@@ -1,7 +1,7 @@
-//! `?wait=turn` and `?wait=outcome`: follows an accepted request until its turn is done or its run has
-//! ended. It hears the news of the shard where a replica is on this node, and reads what the shard recorded
-//! else, so any node can wait for any message, also through a change of leaders. What takes too long is
-//! answered as accepted: nothing is lost by not waiting.
+//! Implements `?wait=turn` and `?wait=outcome`: follows an accepted request until its turn or its run ends.
+//!
+//! It uses a local replica's events if there is one and polls the shard otherwise, so any node can wait for any
+//! message, even across leader changes. On timeout the request is reported as accepted and still takes effect.
 
 use std::time::Duration;
 
@@ -22,26 +22,27 @@ use crate::http::views;
 /// How long a request may wait for more than its commit.
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(60);
 
-/// How long a message to a run that has to be there is followed to the shard of that run.
+/// How long to follow a message that requires an existing run to that run's shard.
 const ARRIVAL_MAX: Duration = Duration::from_secs(5);
 
-/// What became of a message, and the instance that took it.
+/// The final fate of a message, and its recipient.
 type Settled = (MessageFate, Address);
 
-/// Where a message is, and who hears of it.
+/// The current location of a followed message.
 struct Follow {
     id: MessageId,
     at: Address,
     shard: ShardId,
-    /// Hears the ends of the instance, where they are waited for.
+    /// Listens for the end of the instance's runs, if the client waits for the outcome.
     ends: Option<Listener>,
 }
 
 impl Door {
-    /// Waits as asked. None where only the commit was waited for, or the time is over.
+    /// Waits for the requested event. Returns `None` on timeout, or if only the commit was requested and the message
+    /// was not rejected.
     ///
     /// # Errors
-    /// The shard cannot be read.
+    /// If the shard cannot be read.
     pub async fn wait(
         &self,
         wait: Wait,
@@ -50,7 +51,7 @@ impl Door {
         if wait == Wait::Commit {
             return self.refused_on_arrival(admitted).await;
         }
-        // A bare name that routes within its own shard has no instance in the receipt.
+        // The receipt has no instance if a worker name was routed within its home shard.
         let start = match &admitted.receipt.instance {
             Some(instance) => instance.clone(),
             None => admitted.to.clone(),
@@ -67,8 +68,8 @@ impl Door {
         self.follow(wait, follow, admitted.first, listener).await
     }
 
-    /// The end of a message that needs a running instance, where another shard has found none. None where it has arrived,
-    /// or nobody can tell yet.
+    /// Returns the outcome of a message that requires an existing run, if another shard found none. Returns `None` if
+    /// it was delivered or its fate is still unknown.
     async fn refused_on_arrival(&self, admitted: &Admitted) -> Result<Option<Outcome>, DoorError> {
         let receipt = &admitted.receipt;
         let (true, Progress::Forwarded, Some(instance)) =
@@ -95,10 +96,10 @@ impl Door {
         }
     }
 
-    /// As [`Door::wait`], for a message that was accepted before.
+    /// Like [`Door::wait`], for a message that was accepted earlier.
     ///
     /// # Errors
-    /// As there.
+    /// If the shard cannot be read.
     pub async fn wait_for(&self, wait: Wait, known: &Known) -> Result<Option<Outcome>, DoorError> {
         let record = &known.record;
         if wait == Wait::Commit {
@@ -146,10 +147,11 @@ impl Door {
         self.wait_for_end(&instance, run, ends, deadline).await
     }
 
-    /// What became of a message, with the cause of a dead letter; none while that is not known.
+    /// Converts a message's fate to an outcome, adding the cause of a dead letter. Returns `None` while the message is
+    /// pending.
     ///
     /// # Errors
-    /// The shard cannot be read.
+    /// If the shard cannot be read.
     pub(crate) async fn outcome_of(
         &self,
         fate: &MessageFate,
@@ -179,7 +181,7 @@ impl Door {
         deadline: Instant,
     ) -> Result<Option<Settled>, DoorError> {
         let listen = |follow: &mut Follow| {
-            // Before the turn is waited for: a run may end in it.
+            // Subscribe before waiting for the turn, because the run may end in it.
             let ends = || self.listen(follow.shard, Topic::Ends(follow.at.clone()));
             follow.ends = (wait == Wait::Outcome).then(ends);
             self.listen(follow.shard, Topic::Turn(follow.id))
@@ -220,7 +222,8 @@ impl Door {
         }
     }
 
-    /// Whether an instance has left its messages for a later wait. Nodes of an earlier release do not know the question.
+    /// Returns whether an instance has deferred its messages to a later wait. False while nodes of an earlier release,
+    /// which lack this query, may serve.
     async fn keeps(&self, shard: ShardId, instance: &Address) -> Result<bool, DoorError> {
         if !self.supports(vm::semantics::exposes_waits) {
             return Ok(false);
@@ -229,7 +232,7 @@ impl Door {
         self.ask(shard, asked, Consistency::Linearisable).await
     }
 
-    /// Waits until the run has ended: the instance has ended, or lives in another run.
+    /// Waits until the run has ended or has been replaced by a later run.
     async fn wait_for_end(
         &self,
         instance: &Address,
@@ -241,7 +244,7 @@ impl Door {
         let mut listener =
             listener.unwrap_or_else(|| self.listen(shard, Topic::Ends(instance.clone())));
         let mut told = listener.told();
-        // Which run is meant, where that is not known, is what is committed.
+        // If the run is unknown, only a linearisable read identifies the current one.
         let mut look = match run {
             Some(_) => listener.first_look(),
             None => Consistency::Linearisable,
@@ -259,7 +262,7 @@ impl Door {
                 let view = shown.view;
                 let awaited = *run.get_or_insert(view.run);
                 if view.run != awaited && !is_sure {
-                    // A later run has taken its place, or this replica does not have it yet.
+                    // Either a later run replaced it, or this replica has not applied its start yet.
                     told = None;
                     continue;
                 }
@@ -276,7 +279,7 @@ impl Door {
     }
 }
 
-/// Whether a run goes on after the turn of its start.
+/// Returns whether a run continues after its start turn.
 fn goes_on(start: &MessageFate) -> bool {
     match start {
         MessageFate::Applied { outcome, .. } => *outcome == TurnOutcome::Waiting,
@@ -285,7 +288,7 @@ fn goes_on(start: &MessageFate) -> bool {
     }
 }
 
-/// The turn of a message, as its shard told it.
+/// Converts a turn event.
 fn settled(turn: &TurnNews) -> Settled {
     let fate = MessageFate::Applied {
         run: turn.run,
@@ -295,7 +298,7 @@ fn settled(turn: &TurnNews) -> Settled {
     (fate, turn.instance.clone())
 }
 
-/// The end of a run, as its shard told it.
+/// Converts a run-ended event.
 fn outcome(ended: &RunEnded) -> Result<Outcome, DoorError> {
     Ok(Outcome {
         status: seen_status(ended.status.as_str(), ended.error.as_ref()).to_owned(),
@@ -307,7 +310,7 @@ fn outcome(ended: &RunEnded) -> Result<Outcome, DoorError> {
 
 fn end(view: &InstanceView, same_run: bool) -> Result<Outcome, DoorError> {
     if !same_run {
-        // A later run has taken its place; how the awaited one ended is in the history.
+        // A later run replaced the awaited one, whose outcome is only in history.
         return Ok(Outcome {
             status: "ended".to_owned(),
             result: None,

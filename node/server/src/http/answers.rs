@@ -1,4 +1,4 @@
-//! `POST /v1/answers/ADDRESS`: a server outside has the answer to a request. The router comes before it; the door after it.
+//! `POST /v1/answers/ADDRESS`: the callback through which an external server replies to a call.
 
 use axum::Json;
 use axum::extract::{Path, State};
@@ -8,7 +8,7 @@ use super::Context;
 use super::request::Body;
 use crate::door::DoorError;
 
-/// Gives the answer to the call that waits for it: JSON as its value, anything else as text.
+/// Delivers the body to the waiting call: JSON as a value, anything else as a string.
 pub(super) async fn post(
     State(context): State<Context>,
     Path(answer): Path<String>,

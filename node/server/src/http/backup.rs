@@ -1,6 +1,7 @@
-//! `POST /v1/cluster/backup`: the state of the whole cluster at one moment, as the bytes of one file. An answer that
-//! is not whole ends the connection; `?cut=N&from=BYTE` goes on with it, and `DELETE` says that all has arrived. Leaves
-//! to others: what is in the file (`cluster_raft::backup`).
+//! `/v1/cluster/backup`: streams a consistent backup of the cluster as one file.
+//!
+//! An error aborts the connection, so a partial file never looks complete. `?cut=N&from=BYTE` resumes a download, and
+//! `DELETE` releases the backup after it.
 
 use axum::Json;
 use axum::body::Body;
@@ -34,11 +35,11 @@ pub(super) async fn make(
         (Some(cut), Some(from)) => door.resume_backup(cut, from)?,
         _ => {
             let reason =
-                "`cut` and `from` go together: both to go on with a backup, none for a new one";
+                "pass both `cut` and `from` to resume a backup, or neither to start one";
             return Err(DoorError::BadRequest(reason.to_owned()));
         }
     };
-    tracing::info!(cut = backup.head().cut, ?go_on, "a backup is read");
+    tracing::info!(cut = backup.head().cut, ?go_on, "backup download started");
     let kind = [(header::CONTENT_TYPE, "application/octet-stream")];
     let body = Body::from_stream(futures::stream::try_unfold(backup, next));
     Ok((kind, body).into_response())
@@ -64,7 +65,7 @@ async fn next(mut backup: Backup) -> std::io::Result<Option<(bytes::Bytes, Backu
     match backup.read().await {
         Ok(bytes) => Ok(bytes.map(|bytes| (bytes, backup))),
         Err(error) => {
-            tracing::error!(cut = backup.head().cut, %error, "a backup broke off");
+            tracing::error!(cut = backup.head().cut, %error, "backup download failed");
             Err(std::io::Error::other(error))
         }
     }

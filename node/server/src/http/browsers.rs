@@ -1,7 +1,8 @@
-//! Keeps web pages out: a page that somebody visits makes requests from their own machine, where this node trusts
-//! whoever reaches it. Every request comes by before it is looked at. Guarantees: no page of another origin is answered,
-//! and at a node that serves this machine alone no name either that the public DNS could lead here. Programs such as
-//! `curl` notice nothing. Leaves to others: who a client is.
+//! Protects against cross-origin requests and DNS rebinding.
+//!
+//! A web page sends requests from the visitor's machine, and an unsecured node trusts every client that can reach it.
+//! Requests from other origins are therefore rejected, and a node on a loopback address also rejects host names that
+//! public DNS could resolve. Clients such as `curl` are unaffected.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -14,21 +15,22 @@ use axum::response::{IntoResponse, Response};
 
 use super::problems;
 
-/// Where a browser says from which page a request comes.
+/// The header in which a browser reports how the requesting page relates to this origin.
 static SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
-/// Ends of names that the public DNS never has.
+/// Domain suffixes that never occur in public DNS.
 const PRIVATE: [&str; 4] = [".internal", ".local", ".localhost", ".svc"];
 
-/// By which names this node may be asked for.
+/// The allowed values of the `Host` header.
 #[derive(Clone, Debug)]
 pub struct Hosts {
-    /// Names beside addresses and those that only private networks have; none: any.
+    /// The names allowed in addition to IP addresses and private names; `None` allows any.
     named: Option<Arc<[String]>>,
 }
 
 impl Hosts {
-    /// Of a node that serves at an address. Beyond this machine, any name is taken where none is set.
+    /// Creates the allowlist for a node listening on `served`. If that is not a loopback address and `names` is empty,
+    /// any host is allowed.
     #[must_use]
     pub fn new(names: &[String], public_url: Option<&str>, served: SocketAddr) -> Hosts {
         let is_any = names.is_empty() && !served.ip().is_loopback();
@@ -52,7 +54,7 @@ impl Hosts {
     }
 }
 
-/// The host without its port.
+/// Strips the port from a host.
 fn name_of(host: &str) -> &str {
     match host.rsplit_once(':') {
         Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
@@ -60,7 +62,7 @@ fn name_of(host: &str) -> &str {
     }
 }
 
-/// Answers a request, or says why not.
+/// Middleware that rejects requests with a foreign host or origin.
 pub(super) async fn keep_out(State(hosts): State<Hosts>, request: Request, next: Next) -> Response {
     match refusal(&hosts, request.headers()) {
         Some(problem) => problems::response(&problem).into_response(),
@@ -73,8 +75,8 @@ fn refusal(hosts: &Hosts, headers: &HeaderMap) -> Option<Problem> {
     let host = text(&header::HOST).unwrap_or_default();
     if !hosts.take(host) {
         let name = name_of(host);
-        let what = format!("`{name}` is a name that a web page may have led here");
-        let problem = Problem::new(403, "E-foreign-host", "the host is not this node's", what);
+        let what = format!("host `{name}` is not allowed, to prevent DNS rebinding attacks");
+        let problem = Problem::new(403, "E-foreign-host", "host not allowed", what);
         return Some(problem.with_hint(format!(
             "if clients reach this node by that name, set `http_hosts = [\"{name}\"]` or `--http-hosts {name}`"
         )));
@@ -89,9 +91,9 @@ fn refusal(hosts: &Hosts, headers: &HeaderMap) -> Option<Problem> {
         return None;
     }
     let page = origin.unwrap_or("another origin");
-    let what = format!("a web page of {page} made this request");
-    let problem = Problem::new(403, "E-foreign-page", "web pages are not answered", what);
-    Some(problem.with_hint("let the page's own server ask this node"))
+    let what = format!("the request came from a web page at {page}");
+    let problem = Problem::new(403, "E-foreign-page", "cross-origin request rejected", what);
+    Some(problem.with_hint("send the request from the page's backend instead of the browser"))
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use super::{Context, Routes};
 use crate::access::Need;
 use crate::door::{Consistency, DoorError};
 
-/// Bytes of the message of a failure, which becomes a line of history.
+/// The maximum size in bytes of a failure message, which is stored in history.
 const MESSAGE_BYTES_MAX: usize = 1000;
 
 /// Adds the routes of open calls.
@@ -66,7 +66,7 @@ async fn fail(
     let message = request.message;
     let message = message.unwrap_or_else(|| "an operator ended the call".to_owned());
     if message.len() > MESSAGE_BYTES_MAX {
-        let why = format!("`message` has more than {MESSAGE_BYTES_MAX} bytes");
+        let why = format!("`message` exceeds the limit of {MESSAGE_BYTES_MAX} bytes");
         return Err(DoorError::BadRequest(why));
     }
     carry_out(&context, &place, &headers, CallOrder::Fail(message)).await

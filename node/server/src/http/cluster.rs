@@ -1,5 +1,4 @@
-//! `/v1/cluster`: members and shards, as the answering node sees them; members that hand their work over, or
-//! are forgotten; shards that are asked to be elsewhere.
+//! `/v1/cluster`: cluster status, draining and removing members, leadership transfer and rebalancing.
 
 use api::{
     BehindView, ClusterView, NodeProblem, NodeView, PlaceView, RebalanceRequest, RebalanceView,
@@ -96,10 +95,10 @@ pub(super) async fn raise_semantics(
     Ok(Json(view(door).await?))
 }
 
-/// The number of a shard in a path.
+/// Parses a shard number from a path.
 pub(super) fn shard(text: &str) -> Result<ShardId, DoorError> {
     let number = text.parse().map(ShardId);
-    number.map_err(|_| DoorError::BadRequest(format!("`{text}` is no number of a shard")))
+    number.map_err(|_| DoorError::BadRequest(format!("invalid shard number `{text}`")))
 }
 
 fn place(shard: ShardId, place: &Place) -> PlaceView {
@@ -130,7 +129,7 @@ pub(super) async fn show(State(context): State<Context>) -> Result<Json<ClusterV
     Ok(Json(view))
 }
 
-/// The cluster, as the answer to every call.
+/// Returns the cluster status, which most of these routes respond with.
 pub(super) async fn view(door: &Door) -> Result<ClusterView, DoorError> {
     let status = door.groups().status().await;
     match status.cluster {
@@ -173,7 +172,7 @@ fn view_of(system: &SystemState, status: &Status) -> ClusterView {
     }
 }
 
-/// A move in the words of `cluster status`, where the shard stands before it.
+/// Describes a move for `cluster status`, which prints it after the shard.
 fn said(step: Move, system: &SystemState) -> String {
     let name = |node: NodeId| {
         let member = system.members.get(&node);

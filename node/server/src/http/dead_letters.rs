@@ -1,4 +1,4 @@
-//! `/v1/dead-letters`: messages that could not be handed over, with why; sent again or discarded.
+//! `/v1/dead-letters`: lists, retries and discards dead letters.
 
 use api::{DeadLetterFilter, DeadLetterPage, DeadLetterView, DeadLettersDone};
 use axum::Json;
@@ -16,17 +16,17 @@ use super::{Context, views};
 use crate::door::questions::DeadLetters;
 use crate::door::{Consistency, DoorError, LetterName, Settling};
 
-/// Dead letters of one shard that are listed at most.
+/// The maximum page size.
 const PAGE_MAX: usize = 1000;
 
 /// `?from=&after=&limit=` and the fields of a filter.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ListParameters {
-    /// From which number on, in each shard.
+    /// The lowest dead letter number to list in each shard.
     #[serde(default)]
     from: u64,
-    /// The last letter of the page before, `SHARD/NUMBER`.
+    /// The last dead letter of the previous page, as `SHARD/NUMBER`.
     after: Option<String>,
     #[serde(default = "page_default")]
     limit: usize,
@@ -71,7 +71,7 @@ pub(super) async fn list(
     }))
 }
 
-/// `POST /v1/dead-letters/retry`: sends all again that the body names.
+/// `POST /v1/dead-letters/retry`: resends all dead letters that match the filter in the body.
 pub(super) async fn retry_all(
     State(context): State<Context>,
     place: Place,
@@ -80,7 +80,7 @@ pub(super) async fn retry_all(
     settle(&context, &place, &body, Settling::Retry).await
 }
 
-/// `POST /v1/dead-letters/discard`: forgets all that the body names.
+/// `POST /v1/dead-letters/discard`: deletes all dead letters that match the filter in the body.
 pub(super) async fn discard_all(
     State(context): State<Context>,
     place: Place,
@@ -104,12 +104,12 @@ async fn settle(
     Ok(Json(DeadLettersDone { letters }))
 }
 
-/// `SHARD/NUMBER`
+/// Parses `SHARD/NUMBER`.
 fn named(text: &str) -> Result<LetterName, DoorError> {
     let parts = text
         .split_once('/')
         .and_then(|(shard, number)| Some((ShardId(shard.parse().ok()?), number.parse().ok()?)));
-    parts.ok_or_else(|| DoorError::BadRequest(format!("`{text}` is no dead letter")))
+    parts.ok_or_else(|| DoorError::BadRequest(format!("invalid dead letter id `{text}`; expected SHARD/NUMBER")))
 }
 
 fn shown(shard: ShardId, number: u64, letter: &DeadLetter) -> Result<DeadLetterView, DoorError> {
@@ -160,7 +160,7 @@ pub(super) async fn discard(
     ))
 }
 
-/// The dead letter that a path names, which has to be one of the path's namespace.
+/// Returns the dead letter that the path names, after checking that it belongs to the path's namespace.
 async fn letter(context: &Context, place: &Place) -> Result<(ShardId, u64), DoorError> {
     let (shard, number) = named(&format!("{}/{}", place.get("shard"), place.get("number")))?;
     let (from, limit) = (number, 1);

@@ -1,8 +1,7 @@
-//! HTTPS: the certificate in a node's folder of secrets.
+//! TLS for the HTTP server, with the certificate from the node's secrets directory.
 //!
-//! Before it: a connection. After it: the same connection, encrypted. Guarantees: a changed certificate counts from the
-//! next connection on; a pair that does not fit is not taken, and the old one holds. Leaves to others: who the client is
-//! (`access`).
+//! A changed certificate applies to new connections. If the new certificate or key is invalid, the previous pair stays
+//! in use.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -26,29 +25,30 @@ use crate::access::text_file;
 use crate::certificates;
 use crate::secrets::{self, AUTHORITY, CERTIFICATE, CERTIFICATE_KEY as KEY};
 
-/// How often the files are looked at.
+/// How often the files are checked for changes.
 const LOOK_EVERY: Duration = Duration::from_secs(2);
 /// How long a client's certificate is trusted before it is verified again.
 const VERIFY_EVERY: Duration = Duration::from_secs(1);
-/// How long a client may take to agree on keys.
+/// The TLS handshake timeout.
 const HANDSHAKE: Duration = Duration::from_secs(5);
-/// With this byte each connection begins that is to be encrypted.
+/// The first byte of a TLS handshake.
 const HANDSHAKE_BYTE: u8 = 0x16;
 
-/// What somebody is told who speaks plain HTTP.
-const PLAIN: &str = "HTTP/1.1 400 Bad Request\r\ncontent-type: application/problem+json\r\nconnection: close\r\n\r\n\
-                     {\"type\":\"docs/errors/E-https.md\",\"status\":400,\"code\":\"E-https\",\"title\":\"this node speaks HTTPS\",\"detail\":\"use https:// in the address\"}";
+/// The response to a plain HTTP request on a TLS port.
+const PLAIN: &str = "HTTP/1.1 400 Bad Request\r\ncontent-type: application/problem+json\r\nconnection: \
+                     close\r\n\r\n{\"type\":\"docs/errors/E-https.md\",\"status\":400,\"code\":\"E-https\",\"title\":\"this \
+                     node requires HTTPS\",\"detail\":\"use https:// in the address\"}";
 
-/// The files that say how connections are encrypted.
+/// The contents of the TLS files.
 #[derive(Clone, PartialEq, Eq)]
 struct Files {
     certificate: Vec<u8>,
     key: Vec<u8>,
-    /// Whose clients may show a certificate instead of a token.
+    /// The CA whose client certificates are accepted instead of a token.
     authority: Option<Vec<u8>>,
 }
 
-/// A client's certificate, in the requests of its connection.
+/// A client certificate, attached to each request of its connection.
 #[derive(Clone)]
 pub(super) struct Certified(Arc<ClientChain>);
 
@@ -62,8 +62,8 @@ struct ClientChain {
 }
 
 impl Certified {
-    /// The names in the certificate. None once it has expired or its authority has been removed: a connection can outlive
-    /// both.
+    /// Returns the names in the certificate. Empty once it has expired or its CA has been removed, since a connection
+    /// can outlive both.
     pub(super) fn names(&self) -> &[String] {
         let chain = &*self.0;
         let mut verified = chain
@@ -90,35 +90,35 @@ impl Certified {
     }
 }
 
-/// How connections are encrypted now.
+/// The current TLS configuration, reloaded when its files change.
 pub struct Encryption {
     folder: PathBuf,
-    /// None as long as the folder has no certificate.
+    /// `None` until the directory contains a certificate.
     accepted: RwLock<Option<Accepted>>,
     is_refused: AtomicBool,
 }
 
-/// The certificate that is shown now.
+/// A validated TLS configuration.
 #[derive(Clone)]
 struct Accepted {
     acceptor: TlsAcceptor,
-    /// Verifies certificates of clients, if the folder has an authority.
+    /// Verifies client certificates, if the directory contains a CA.
     verifier: Option<Arc<dyn ClientCertVerifier>>,
     certificate: Arc<[u8]>,
 }
 
 impl Encryption {
-    /// Whether a folder has a certificate.
+    /// Returns whether a directory contains a certificate.
     #[must_use]
     pub fn is_in(folder: &Path) -> bool {
         folder.join(CERTIFICATE).exists()
     }
 
-    /// Reads the certificate of a folder, and reads it again whenever it changes. Where there is none, connections are plain
-    /// until there is one.
+    /// Loads the certificate from a directory and watches it for changes. Connections are unencrypted until a
+    /// certificate exists.
     ///
     /// # Errors
-    /// The files cannot be read, or do not fit each other.
+    /// If the files cannot be read or the key does not match the certificate.
     pub fn open(folder: &Path) -> anyhow::Result<Arc<Encryption>> {
         let files = match Encryption::is_in(folder) {
             true => Some(read(folder)?),
@@ -134,12 +134,12 @@ impl Encryption {
         Ok(encryption)
     }
 
-    /// Whether the files have a mistake, so that the old ones hold.
+    /// Returns whether the last reload failed, so that the previous files are still in use.
     pub(super) fn is_refused(&self) -> bool {
         self.is_refused.load(Ordering::Relaxed)
     }
 
-    /// Seconds until the certificate ends that is shown now; 0 where it has. None where there is none.
+    /// Returns the seconds until the current certificate expires: 0 if it has expired, `None` if there is none.
     pub(super) fn seconds_left(&self) -> Option<u64> {
         let left = certificates::seconds_left(&self.accepted()?.certificate);
         Some(u64::try_from(left.unwrap_or_default()).unwrap_or_default())
@@ -150,7 +150,7 @@ impl Encryption {
         accepted.unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// How to agree with a client on keys, where connections are encrypted.
+    /// Returns the TLS acceptor, if TLS is enabled.
     pub(super) fn acceptor(&self) -> Option<TlsAcceptor> {
         self.accepted().map(|accepted| accepted.acceptor)
     }
@@ -160,26 +160,26 @@ impl Encryption {
         self.is_refused.store(made.is_err(), Ordering::Relaxed);
         match made {
             Ok(accepted) => {
-                tracing::info!(folder = %self.folder.display(), "the certificate has changed: connections are encrypted with it");
+                tracing::info!(folder = %self.folder.display(), "TLS certificate reloaded");
                 let shown = self.accepted.write();
                 *shown.unwrap_or_else(PoisonError::into_inner) = Some(accepted);
             }
             Err(error) => tracing::error!(
-                "the certificate in {} is not taken, and the old one holds: {error:#}",
+                "cannot load the TLS certificate in {}; keeping the previous one: {error:#}",
                 self.folder.display()
             ),
         }
     }
 }
 
-/// Takes the files again whenever one of them is another.
+/// Reloads the files whenever they change.
 async fn look(encryption: Weak<Encryption>, mut known: Option<Files>) {
     loop {
         tokio::time::sleep(LOOK_EVERY).await;
         let Some(encryption) = encryption.upgrade() else {
             return;
         };
-        // While they are replaced one may be missing, or not fit the other yet: both are looked at again.
+        // During a rotation one file may be missing or mismatched; the next check reads both again.
         if let Ok(files) = read(&encryption.folder)
             && known.as_ref() != Some(&files)
         {
@@ -193,10 +193,10 @@ fn shown(folder: &Path) -> String {
     format!("`{CERTIFICATE}` and `{KEY}` in `{}`", folder.display())
 }
 
-/// Agrees with a client on keys. Whoever speaks plain HTTP is told so.
+/// Performs the TLS handshake. A plain HTTP client gets an error response.
 ///
 /// # Errors
-/// The client is too slow, or trusts no such certificate.
+/// If the handshake fails or times out.
 pub(super) async fn encrypt(
     acceptor: &TlsAcceptor,
     mut stream: TcpStream,
@@ -205,14 +205,14 @@ pub(super) async fn encrypt(
         let mut first = [0];
         if stream.peek(&mut first).await? == 1 && first[0] != HANDSHAKE_BYTE {
             stream.write_all(PLAIN.as_bytes()).await?;
-            return Err(io::Error::other("it speaks plain HTTP"));
+            return Err(io::Error::other("the client sent plain HTTP"));
         }
         acceptor.accept(stream).await
     };
     tokio::time::timeout(HANDSHAKE, agreed).await?
 }
 
-/// What the client's certificate names, where it has shown one.
+/// Returns the client's certificate, if it presented one.
 pub(super) fn certified(
     encryption: Arc<Encryption>,
     stream: &TlsStream<TcpStream>,
@@ -254,7 +254,7 @@ fn accept(files: &Files) -> anyhow::Result<Accepted> {
             for root in CertificateDer::pem_slice_iter(authority) {
                 roots.add(root?)?;
             }
-            // Who shows none has a token.
+            // Clients without a certificate authenticate with a token.
             let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider)
                 .allow_unauthenticated()
                 .build()?;
@@ -283,7 +283,7 @@ mod tests {
     use super::super::Server;
     use super::*;
 
-    /// Writes a certificate of its own authority; gives the authority's file.
+    /// Writes a self-signed certificate and returns the path of a copy to use as its CA.
     fn issue(folder: &Path, name: &str) -> PathBuf {
         let key = rcgen::KeyPair::generate().unwrap();
         let parameters = rcgen::CertificateParams::new(vec!["127.0.0.1".to_owned()]).unwrap();
@@ -356,7 +356,7 @@ mod tests {
         }
         assert!(
             ask(url.clone(), first).await.is_err(),
-            "nobody trusts it any more"
+            "the old certificate is no longer served"
         );
         std::fs::write(folder.path().join(KEY), "broken").unwrap();
         tokio::time::sleep(LOOK_EVERY + Duration::from_millis(500)).await;
@@ -406,7 +406,7 @@ mod tests {
         let refused = ask_as(url, server, shown(&foreign.pem(), &other)).await;
         assert!(
             refused.is_err(),
-            "its authority is not that of the folder: {refused:?}"
+            "a certificate from another CA must be rejected: {refused:?}"
         );
         let Extension(open) = connections.recv().unwrap().unwrap();
         assert_eq!(open.names(), ["prometheus"]);
@@ -417,7 +417,7 @@ mod tests {
             }
         };
         let in_time = tokio::time::timeout(Duration::from_secs(30), withdrawn).await;
-        in_time.expect("an open connection loses its identity with its authority");
+        in_time.expect("an open connection loses its identity when its CA is removed");
         running.abort().await;
     }
 }

@@ -1,7 +1,6 @@
-//! `POST …/{key}/fork`: another life from a moment on, beside the one that was.
+//! `POST …/{key}/fork`: simulates an instance from a past point and compares the result with history.
 //!
-//! Before it: `fork`. After it: `door::forks`. Guarantees: only what differs is shown, of each sender from its first
-//! difference on. Leaves to others: what happens in a sandbox.
+//! The response lists each sender's messages from its first difference on.
 
 use api::{ForkRequest, ForkView, ForkedView, JsonText, SaidView};
 use axum::Json;

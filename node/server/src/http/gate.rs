@@ -1,7 +1,7 @@
-//! Lets a request in whose client may make it. The router comes before it, which knows what each call needs; the handler
-//! after it. Guarantees: every route names its need; a refusal says who was refused and which right is missing, and
-//! nothing of what exists; each change and each refusal is a line of the log with the target `audit`. Leaves to others:
-//! who may do what (`access`).
+//! Authorization middleware. Every route declares the permission that it needs; `access` decides who has it.
+//!
+//! A rejection names the client and the missing permission, and never reveals whether a resource exists. Every write
+//! and every rejection is logged with the target `audit`.
 
 mod caller;
 mod session;
@@ -24,11 +24,11 @@ pub(super) use caller::Caller;
 use caller::{Credential, Known, refusal};
 use session::{Session, guard_body};
 
-/// How much of a refused request's body is read, and for how long, to keep its connection open.
+/// How much of a rejected request's body is read, and for how long, to keep its connection open.
 const DISCARD_BYTES_MAX: usize = 64 * 1024;
 const DISCARD_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Answers a request for which its client has the right. Without rules everybody has every right.
+/// Runs the handler if the client has the required permission. An unsecured node allows everything.
 pub(super) async fn check(need: Need, request: Request, next: Next) -> Response {
     let Some(access) = request.extensions().get::<Arc<Access>>().cloned() else {
         return next.run(request).await;
@@ -86,8 +86,8 @@ pub(super) async fn check(need: Need, request: Request, next: Next) -> Response 
     run_until_revoked(session, Request::from_parts(parts, body), next).await
 }
 
-/// Runs the handler. Reads, long polls and streams end when the client loses its right. Other changes run to completion,
-/// because half of a deploy is worse than a whole one.
+/// Runs the handler. Reads, long polls and streams end when the client loses its permission. Writes run to completion,
+/// because a partial deploy is worse than a complete one.
 async fn run_until_revoked(session: Session, request: Request, next: Next) -> Response {
     let is_read = matches!(session.need, Need::Read | Need::Outcome);
     let is_long_poll = request.uri().query().is_some_and(|query| {
@@ -124,8 +124,8 @@ pub(super) async fn who(caller: Caller) -> Json<WhoView> {
     })
 }
 
-/// Reads the body of a refused request. An unread body closes the connection, which would fail the client's next request
-/// unless the response announces it.
+/// Reads the body of a rejected request. An unread body closes the connection, which would fail the client's next
+/// request unless the response announces it.
 async fn discard_body(body: Body, mut response: Response) -> Response {
     let read = tokio::time::timeout(DISCARD_TIMEOUT, to_bytes(body, DISCARD_BYTES_MAX)).await;
     if !matches!(read, Ok(Ok(_))) {
@@ -136,9 +136,9 @@ async fn discard_body(body: Body, mut response: Response) -> Response {
 }
 
 fn busy(namespace: &str) -> Response {
-    let what = format!("the namespace `{namespace}` has as many requests under way as it may");
+    let what = format!("namespace `{namespace}` has reached its limit of concurrent requests");
     let problem = Problem::new(429, "E-namespace-busy", "the namespace is busy", what);
-    let problem = problem.with_hint("`requests` in its table of `access.toml` is the limit");
+    let problem = problem.with_hint("retry later, or raise `requests` for the namespace in `access.toml`");
     let mut response = problems::response(&problem).into_response();
     let soon = HeaderValue::from_static("1");
     response.headers_mut().insert(header::RETRY_AFTER, soon);

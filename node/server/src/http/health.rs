@@ -1,6 +1,8 @@
-//! `/healthz`: the process lives. `/readyz`: it serves, that is, it has joined a cluster whose shards have
-//! leaders with a quorum, it reaches more than half of the nodes, its disk has room, and it neither is about to leave
-//! nor was removed. Subscriptions that hear nothing are listed there too; they keep nobody from being served.
+//! The liveness (`/healthz`) and readiness (`/readyz`) probes.
+//!
+//! A node is ready if it has joined a cluster, reaches a majority of the nodes, has free disk space, is neither leaving
+//! nor removed, and every shard has a leader. `/readyz` also lists failing subscriptions, which do not affect
+//! readiness.
 
 mod problems;
 
@@ -31,7 +33,7 @@ pub(super) async fn ready(State(context): State<Context>) -> (StatusCode, Json<V
     (status, Json(body))
 }
 
-/// Whether the node is ready, and the body of `/readyz`.
+/// Returns whether the node is ready, and the body of `/readyz`.
 pub(super) fn readiness(context: &Context) -> (bool, Value) {
     let leaving = *context.leaving.borrow();
     let (mut shards, mut led, mut serves, mut obstacle) = (0, 0, false, None);
@@ -67,7 +69,7 @@ pub(super) fn readiness(context: &Context) -> (bool, Value) {
     (ready, body)
 }
 
-/// Why nothing can be committed from here, where this node does not reach enough others for that.
+/// Returns the reason if this node cannot reach a majority of the nodes.
 fn cut_off(door: &Door) -> Option<String> {
     let (system, own) = (door.system(), NodeId(door.groups().local()));
     let members = system.members.len();
@@ -75,20 +77,20 @@ fn cut_off(door: &Door) -> Option<String> {
     let reached = 1 + others.filter(|node| door.bus().reaches(**node)).count();
     (2 * reached <= members).then(|| {
         format!(
-            "there is no connection to the bus, and without it the node reaches {reached} of {members} nodes, itself \
-             included: nothing can be committed; it connects again by itself"
+            "the node is disconnected from the bus and reaches only {reached} of {members} nodes, including \
+             itself, so nothing can be committed; it will reconnect automatically"
         )
     })
 }
 
-/// The shards that nobody leads with a quorum, as far as this node knows.
+/// Returns the shards for which this node knows no leader.
 fn leaderless(door: &Door) -> Vec<ShardId> {
     let mut shards = door.shards();
     shards.retain(|shard| door.groups().leader_of(*shard).is_none());
     shards
 }
 
-/// Why those shards take no work: whom of their replicas' nodes this one does not hear.
+/// Describes the leaderless shards and the unreachable nodes that hold their replicas.
 fn without_quorum(door: &Door, leaderless: &[ShardId]) -> Option<String> {
     let count = match leaderless.len() {
         0 => return None,
@@ -112,12 +114,12 @@ fn without_quorum(door: &Door, leaderless: &[ShardId]) -> Option<String> {
     };
     let silent: Vec<String> = silent.iter().map(name).collect();
     Some(format!(
-        "{count} no leader with a quorum, so that they take no work; not heard: {}",
+        "{count} no leader with a quorum and cannot accept requests; unreachable: {}",
         silent.join(", ")
     ))
 }
 
-/// The subscriptions served here that hear nothing.
+/// Returns the failing subscriptions on this node.
 fn of_subscriptions(door: &Door) -> Vec<Value> {
     let unheard = door.subscriptions().unheard().into_iter();
     let shown = unheard.map(|one| {

@@ -1,7 +1,7 @@
-//! Shows the open calls of an instance, and carries out an operator's order for one of them.
+//! Lists the open service calls of an instance, and retries, answers or fails one on an operator's request.
 //!
-//! The instance knows which calls are open. Their requests are in its own shard for built-in services, and in the home
-//! shard of the service's name for all others.
+//! The instance knows which calls are open. Their requests are stored in the instance's shard for built-in services,
+//! and in the service's home shard otherwise.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -27,7 +27,7 @@ const DETAILS_DEADLINE: Duration = Duration::from_secs(2);
 const STEPS_SEARCHED: u64 = 64;
 
 impl Door {
-    /// The open calls of a run, by service and then in the order in which they were made.
+    /// Returns the open calls of a run, ordered by service and then by call number.
     pub(super) async fn open_calls(&self, view: &InstanceView, run: &Worker) -> Vec<CallView> {
         if !self.supports(vm::semantics::tracks_calls) {
             return Vec::new();
@@ -75,7 +75,7 @@ impl Door {
         Ok(calls.iter().zip(requests).map(show).collect())
     }
 
-    /// A request that nobody listens for has no failed attempts, so the bus is asked.
+    /// Reports a service without subscribers. Its requests have no failed attempts, so only the bus can reveal this.
     async fn missing_listener(&self, service: &Address) -> Option<String> {
         if BuiltIn::of(service.name()).is_some() {
             return None;
@@ -84,7 +84,7 @@ impl Door {
         let listening = self.listening(service.namespace(), names);
         let listening = tokio::time::timeout(DETAILS_DEADLINE / 2, listening).await;
         let view = listening.ok()?.pop()?;
-        (view.served == Some(false)).then(|| format!("nobody listens on {}", view.subject))
+        (view.served == Some(false)).then(|| format!("no subscriber on {}", view.subject))
     }
 
     async fn latest_steps(
@@ -100,10 +100,10 @@ impl Door {
         self.ask(shard, asked, Consistency::Local).await
     }
 
-    /// Retries, answers or fails the open call with this id; returns once that is committed.
+    /// Retries, answers or fails an open call, and waits for the commit.
     ///
     /// # Errors
-    /// There is no such instance or open call, or a node of the cluster runs an older release.
+    /// If the instance or the call does not exist, or a node runs an earlier release.
     pub async fn order_call(
         &self,
         (caller, id): (&Address, &str),
@@ -171,7 +171,7 @@ fn calls_by_service(caller: &Address, run: &Worker) -> BTreeMap<Address, Vec<Cal
     services
 }
 
-/// The address whose shard holds the caller's requests to a service.
+/// Returns the address whose shard stores the caller's requests to a service.
 fn holder<'a>(caller: &'a Address, service: &'a Address) -> &'a Address {
     match BuiltIn::of(service.name()) {
         Some(_) => caller,
@@ -179,12 +179,12 @@ fn holder<'a>(caller: &'a Address, service: &'a Address) -> &'a Address {
     }
 }
 
-/// The number of a call in its run, without the flags in its high bits.
+/// Returns the call's number within its run, without the flags in the high bits.
 fn ordinal(call: &CallId) -> u64 {
     call.number & ((1 << 48) - 1)
 }
 
-/// Includes a part of the run's id, so that an old id never names a call of a later run.
+/// Returns the public id of a call. It includes part of the run id, so a stale id never matches a call of a later run.
 fn id_of(call: &CallId) -> String {
     format!("{}-{}", transport::hex(&call.run[12..]), ordinal(call))
 }
@@ -219,7 +219,8 @@ fn request_view(call: &CallId, service: &Address, request: RequestStatus) -> Cal
     }
 }
 
-/// A call without a request. If its script decides about retries, its errors are replies in history.
+/// Describes a call that has no stored request. If the script handles retries itself, the errors are replies in
+/// history.
 fn history_view(call: &CallId, service: &Address, steps: &[(u64, HistoryRecord)]) -> CallView {
     let errors = steps.iter().filter_map(|(_, step)| match &step.input {
         TurnInput::Reply { call: of, body, .. } if of == call => {

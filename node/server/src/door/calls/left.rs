@@ -1,7 +1,6 @@
-//! What the end of an instance from outside leaves: steps that nobody undoes, and children that go on.
+//! Reports the saga steps and children that killing or cancelling an instance leaves behind.
 //!
-//! Before it: the handler that ends instances. After it: the run between two turns, and the children's shards.
-//! Guarantees: a look, not a promise: children may end or begin meanwhile. Leaves to others: ending anything.
+//! The report is best effort: children may start or end concurrently.
 
 use cluster::engine::script;
 use cluster::record::InstanceStatus;
@@ -10,28 +9,28 @@ use transport::Address;
 
 use crate::door::{Consistency, Door};
 
-/// Of so many of the latest children is looked whether they go on.
+/// How many of the most recent children are checked for whether they still run.
 const CHILDREN_MAX: u64 = 50;
 
-/// What an instance would leave.
+/// The work that terminating an instance would leave behind.
 #[derive(Clone, Debug)]
 pub struct Left {
-    /// Steps of open sagas.
+    /// The number of steps in open sagas.
     pub undos: usize,
-    /// The side effects that are in doubt if it ends without undoing its steps.
+    /// The side effects that stay unresolved if the steps are not undone.
     pub unresolved: Vec<vm::Unresolved>,
-    /// Children that it has started.
+    /// The number of children started.
     pub children: u64,
-    /// How many of them are not looked at, because they are older.
+    /// The number of children that are too old to be checked.
     pub earlier: u64,
-    /// Those whose results it waits for: they are cancelled with it.
+    /// The awaited children, which are cancelled with their parent.
     pub awaited: Vec<Address>,
-    /// The addresses that the latest of the others may have.
+    /// The possible addresses of the most recent other children.
     latest: Vec<Address>,
 }
 
 impl Door {
-    /// What the end of an instance would leave; none where that cannot be known.
+    /// Returns what terminating an instance would leave behind; `None` if the instance cannot be read.
     pub async fn leaves(&self, target: &Address) -> Option<Left> {
         let shown = self.instance(target, Consistency::Linearisable).await;
         let view = shown.ok()??.view;
@@ -54,7 +53,7 @@ impl Door {
         })
     }
 
-    /// Those of the latest children that run now.
+    /// Returns the recent children that are still running.
     pub async fn go_on(&self, left: &Left) -> Vec<Address> {
         let looks = left.latest.iter().map(|child| async move {
             let shown = self.instance(child, Consistency::Linearisable).await;

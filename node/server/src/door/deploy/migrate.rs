@@ -1,8 +1,8 @@
-//! New code for running instances: plans for the programs that they have, then the moves, shard after shard.
+//! Migrates running instances to a new program: builds a plan for each old program, then applies the plans shard by
+//! shard.
 //!
-//! Before it: a deploy, whose programs every shard holds. After it: the instances in their new program.
-//! Guarantees: nothing moves that no plan allows; a migration that was cut off is finished by the next one.
-//! Leaves to others: where a worker goes on (`vm::migration`), what each instance says to it (`judge`).
+//! An instance moves only if a plan allows it. Repeating an interrupted migration completes it. `vm::migration` decides
+//! where each run resumes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,45 +22,45 @@ use crate::door::judge::{BEGINNING, Judged, Moves, MovesPage};
 use crate::door::questions::Moving;
 use crate::door::{Consistency, Delivery, Door, DoorError};
 
-/// How running instances are to take a new program.
+/// Options for a migration.
 #[derive(Clone, Debug, Default)]
 pub struct Wishes {
-    /// What is right although it looks like a mistake.
+    /// The overridden safety checks.
     pub accepted: Accepted,
-    /// What stands for what, where the scripts do not say it.
+    /// Explicit mappings from old waits and states to new ones.
     pub placed: Vec<Placed>,
-    /// Whether those begin anew that cannot move.
+    /// Whether to restart instances that cannot be migrated.
     pub restart: bool,
 }
 
-/// What became of the running instances of one worker, or would.
+/// The result of migrating one worker's instances, or of a dry run.
 #[derive(Clone, Debug, Default)]
 pub struct Migration {
-    /// The worker.
+    /// The worker's name.
     pub name: String,
-    /// Instances that took the new program.
+    /// The number of migrated instances.
     pub moved: u64,
-    /// Instances that began anew in it.
+    /// The number of instances restarted in the new program.
     pub restarted: u64,
-    /// The others, and where nothing was moved yet all of them, by the place at which they wait.
+    /// The remaining instances (all of them in a dry run), grouped by the line at which they wait.
     pub waits: Vec<Waiting>,
 }
 
-/// Instances that wait at one place.
+/// A group of instances that wait at the same line.
 #[derive(Clone, Debug)]
 pub struct Waiting {
-    /// What they would do.
+    /// The predicted result of migrating them.
     pub judged: Judged,
     /// The text of the line at which they wait.
     pub text: String,
-    /// Of those that stay: what their author can do.
+    /// A suggested script change, if they cannot be migrated.
     pub remedy: Option<String>,
 }
 
-/// Running instances by their programs.
+/// The number of running instances by program.
 type Counts = BTreeMap<ProgramId, u64>;
 
-/// A program that instances have, and how they leave it.
+/// An old program and the plan for migrating from it.
 struct Way {
     old: Arc<Program>,
     plan: Plan,
@@ -68,12 +68,12 @@ struct Way {
 
 type Ways = BTreeMap<ProgramId, Way>;
 
-/// Shards whose instances are read or moved at a time. More would take the cores that clients need.
+/// The number of shards read or migrated concurrently. More would take CPU from client requests.
 const SHARDS: usize = 2;
-/// Instances that are restarted at a time.
+/// The number of concurrent restarts.
 const RESTARTS: usize = 16;
 
-/// What the shards say of the running instances of a name.
+/// The result of scanning the running instances of a worker.
 #[derive(Default)]
 struct Found {
     programs: Counts,
@@ -95,10 +95,10 @@ impl Found {
 }
 
 impl Door {
-    /// Gives running instances of deployed workers the new program, or says what would become of them.
+    /// Migrates the running instances of the deployed workers, or predicts the result if `dry_run` is set.
     ///
     /// # Errors
-    /// A shard has no leader in time. What has moved until then stays moved.
+    /// If a shard has no leader in time. Instances that were already migrated stay migrated.
     pub async fn migrate(
         &self,
         namespace: &Namespace,
@@ -204,7 +204,7 @@ impl Door {
         Ok(Some(migration))
     }
 
-    /// Begins instances anew, some at a time, and counts them.
+    /// Restarts instances concurrently and returns how many were restarted.
     async fn restart_all(&self, instances: Vec<Address>) -> Result<u64, DoorError> {
         let restarts = stream::iter(instances).map(|instance| async move {
             let delivery = Delivery::default();
@@ -215,7 +215,7 @@ impl Door {
         while let Some(done) = restarted.next().await {
             match done {
                 Ok(()) => count += 1,
-                // It ended meanwhile.
+                // The instance ended in the meantime.
                 Err(DoorError::Refused(refusal)) if refusal.code == codes::ENDED => {}
                 Err(error) => return Err(error),
             }
@@ -223,7 +223,7 @@ impl Door {
         Ok(count)
     }
 
-    /// Moves the instances of one shard, some at a time.
+    /// Migrates the instances of one shard in batches.
     async fn migrate_in(
         &self,
         shard: ShardId,
@@ -248,12 +248,12 @@ impl Door {
                 Outcome::Migrated(Migrated { next: None, .. }) => return Ok(()),
                 Outcome::Migrated(Migrated { next, .. }) => after = next,
                 Outcome::Refused(refusal) => return Err(DoorError::Refused(refusal)),
-                other => panic!("instances are moved or refused, not {other:?}"),
+                other => panic!("unexpected outcome of a migration: {other:?}"),
             }
         }
     }
 
-    /// The running instances of a name by their programs, and with plans what each would do.
+    /// Counts a worker's running instances by program and, if `by` is given, previews their migration.
     async fn moves(&self, name: &Address, by: Option<&Moves>) -> Result<Found, DoorError> {
         let parts = stream::iter(self.shards()).map(|shard| self.moves_in(shard, name, by));
         let parts: Vec<Found> = parts.buffered(SHARDS).try_collect().await?;
@@ -291,37 +291,37 @@ impl Door {
     }
 }
 
-/// Whether a program is an earlier one of the same script: both serve one of their names. Two scripts may each have
-/// children of a name that neither exports.
+/// Returns whether `old` is a version of the same script as `new`, that is, whether they export a common worker.
+/// Unrelated scripts may have unexported children with the same name.
 fn is_earlier(old: &Program, new: &Program) -> bool {
     let mut served = new.workers().filter(|worker| worker.exported);
     served.any(|worker| old.worker(&worker.name).is_some_and(|old| old.exported))
 }
 
-/// Refuses a pair whose old side none of the programs has.
+/// Rejects a mapping whose old side exists in none of the old programs.
 fn check_placed(
     olds: &[(ProgramId, Arc<Program>)],
     worker: &str,
     placed: &[Placed],
 ) -> Result<(), DoorError> {
-    // A pair for one worker of a script is given for its other workers too.
+    // A mapping for one worker is also passed for the script's other workers.
     let has = |old: &Program, pair: &Placed| old.workers().any(|any| pair.is_in(old, &any.name));
     let is_unknown = |pair: &&Placed| !olds.iter().any(|(_, old)| has(old, pair));
     match placed.iter().find(is_unknown) {
         None => Ok(()),
         Some(pair) => Err(DoorError::BadRequest(format!(
-            "`{pair}`: no wait and no state of {worker} that instances have is that; --dry-run shows where they wait"
+            "mapping `{pair}` matches no wait or state in the programs of running {worker} instances; use \
+             --dry-run to see where they wait"
         ))),
     }
 }
 
-/// The plan from one program to another.
 fn plan(old: &Program, new: &Program, name: &str, wishes: &Wishes) -> Result<Plan, DoorError> {
     let plan = Plan::placed(old, new, name, wishes.accepted, &wishes.placed);
     plan.map_err(|error: NoPlan| DoorError::BadRequest(error.to_string()))
 }
 
-/// Adds what the author of the script needs to know of a wait.
+/// Adds the source line and a suggested remedy to a preview.
 fn advised(judged: Judged, ways: &Ways, new: &Program) -> Waiting {
     let way = ways.get(&judged.program);
     let remedy = way

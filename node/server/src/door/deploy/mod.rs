@@ -1,6 +1,7 @@
-//! Deploys scripts: compiles them, installs the programs in every shard, then gives them their names. The
-//! two steps are apart so that a program that a message names is always known where it arrives. Every
-//! step may be repeated: a deploy that was cut off is finished by deploying again.
+//! Deploys scripts: compiles them, installs the programs in every shard, then activates their worker names.
+//!
+//! Installing before activating guarantees that a program is present wherever a message refers to it. Every step is
+//! idempotent, so deploying again completes an interrupted deploy.
 
 mod migrate;
 mod replaced;
@@ -25,37 +26,37 @@ pub use replaced::{Older, Replaced};
 /// Scripts to install, with the files that they import.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Scripts {
-    /// The files that become programs, each with what it imports.
+    /// The entry files; each is compiled with its imports into one program.
     pub entries: Vec<String>,
-    /// The text of every file by its path from one root.
+    /// The source of every file, by its path relative to a common root.
     pub files: BTreeMap<String, String>,
 }
 
-/// What was installed, and what that means for what was there.
+/// The result of a deploy.
 pub struct Deploy {
     /// The programs, in the order of their files.
     pub programs: Vec<Deployed>,
-    /// The workers whose names they took.
+    /// The workers that the deploy replaced.
     pub replaced: Vec<Replaced>,
 }
 
-/// One program that was installed.
+/// A compiled program with its diagnostics.
 pub struct Deployed {
-    /// The file that it came from.
+    /// The entry file.
     pub file: String,
     /// The program.
     pub program: Program,
-    /// What the compiler advises.
+    /// The compiler's warnings.
     pub lints: Vec<vm::Diagnostic>,
-    /// Its files under the paths that they were given.
+    /// The program's source files, under their paths in the request.
     pub sources: vm::Sources,
 }
 
 impl Deployed {
-    /// Compiles scripts; nothing is installed.
+    /// Compiles scripts without installing them.
     ///
     /// # Errors
-    /// A script does not compile, or two files make a worker of one name.
+    /// If a script does not compile or two files define a worker with the same name.
     pub fn compiled(scripts: &Scripts) -> Result<Vec<Deployed>, DoorError> {
         let programs = compile(scripts)?;
         names(&programs).map(|_| programs)
@@ -63,11 +64,11 @@ impl Deployed {
 }
 
 impl Door {
-    /// Compiles and installs scripts; all of them or none.
+    /// Compiles, installs and activates scripts.
     ///
     /// # Errors
-    /// A script does not compile (nothing was changed then), two files make a worker of one name, or a
-    /// shard has no leader in time.
+    /// If a script does not compile or two files define the same worker, in which case nothing changes, or if a shard
+    /// has no leader in time.
     pub async fn deploy(
         &self,
         namespace: &Namespace,
@@ -82,11 +83,11 @@ impl Door {
         Ok(Deploy { programs, replaced })
     }
 
-    /// Takes a name away. Instances that run go on with their program; messages to the name wait as for a
-    /// service that nobody serves, until it is deployed again or their time is over.
+    /// Deactivates a worker name. Running instances keep their program. Messages to the name are queued like requests
+    /// to an absent service, until it is redeployed or they expire.
     ///
     /// # Errors
-    /// No worker has the name, or a shard has no leader in time.
+    /// If the worker is not deployed or a shard has no leader in time.
     pub async fn undeploy(&self, name: &Address) -> Result<ProgramId, DoorError> {
         let program = self.require_worker(name).await?;
         let removed = vec![name.name().to_owned()];
@@ -94,7 +95,7 @@ impl Door {
         Ok(program)
     }
 
-    /// Gives names and takes names away, in every shard.
+    /// Activates and removes worker names in the system group and in every shard.
     async fn activate(
         &self,
         namespace: &Namespace,
@@ -116,7 +117,7 @@ impl Door {
         self.propose_everywhere(&command).await
     }
 
-    /// Names that the programs send to and that no worker serves.
+    /// Returns the names that the programs send to and that are neither workers nor built-in services.
     #[must_use]
     pub fn unserved(&self, namespace: &Namespace, deployed: &[Deployed]) -> Vec<String> {
         let system = self.system();
@@ -166,15 +167,15 @@ impl Door {
     }
 }
 
-/// The bytes of the program among some scripts that has a worker.
+/// Compiles `scripts` and returns the encoded program that defines `worker`.
 ///
 /// # Errors
-/// They do not compile, or none has it.
+/// If a script does not compile or none defines the worker.
 pub fn program_with(scripts: &Scripts, worker: &str) -> Result<Bytes, DoorError> {
     let compiled = compile(scripts)?;
     let mut programs = compiled.iter().map(|each| &each.program);
     let found = programs.find(|program| program.worker(worker).is_some());
-    let missing = || DoorError::BadRequest(format!("none of the scripts has a worker `{worker}`"));
+    let missing = || DoorError::BadRequest(format!("none of the scripts defines a worker `{worker}`"));
     found
         .map(|program| Bytes::from(program.encode()))
         .ok_or_else(missing)
@@ -206,7 +207,7 @@ fn names(deployed: &[Deployed]) -> Result<Vec<(String, ProgramId)>, DoorError> {
         for worker in each.program.workers().filter(|worker| worker.exported) {
             if let Some((_, other)) = names.iter().find(|(name, _)| *name == worker.name) {
                 return Err(DoorError::BadRequest(format!(
-                    "`{}` and `{}` both make a worker `{}`: rename one, or deploy one of the files",
+                    "`{}` and `{}` both define a worker `{}`; rename one, or deploy only one of the files",
                     other.file, each.file, worker.name
                 )));
             }

@@ -1,6 +1,6 @@
-//! What a deploy means for what was there: which workers lose their names, what they could that the new ones cannot, and
-//! which instances go on with an older program. Comes beside `deploy`; before whoever says so to people. Guarantees: a
-//! deploy neither fails nor waits long for it. Leaves to others: words.
+//! Reports the workers that a deploy replaces, the options they lose, and the instances that keep an older program.
+//!
+//! The report is best effort: it never fails a deploy or delays it for long.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,43 +17,43 @@ use super::Deployed;
 use crate::door::questions::Instances;
 use crate::door::{Consistency, Door};
 
-/// How long instances are counted: there may be millions.
+/// The time limit for counting instances, of which there may be millions.
 const COUNT_WITHIN: Duration = Duration::from_secs(1);
 
-/// Instances that are read at a time. Each comes with its state.
+/// The number of instances read per query. Small, because each includes its state.
 const PAGE: usize = 100;
 
-/// A worker whose name a deploy gives to another.
+/// A worker that a deploy replaces.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Replaced {
-    /// The name.
+    /// The worker's name.
     pub name: String,
-    /// The program that it belongs to.
+    /// The old program.
     pub program: ProgramId,
-    /// The file that this program was compiled from.
+    /// The source file of the old program.
     pub file: String,
-    /// Its options that the new worker does not have.
+    /// The options that the old worker has and the new one lacks.
     pub lost: Vec<&'static str>,
-    /// The program of the new worker.
+    /// The new program.
     pub by: ProgramId,
 }
 
-/// Running instances of a name that go on with an older program.
+/// The running instances of a worker that keep an older program.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Older {
-    /// The name.
+    /// The worker's name.
     pub name: String,
-    /// The program.
+    /// The older program.
     pub program: ProgramId,
-    /// The file that it was compiled from.
+    /// The source file of that program.
     pub file: String,
-    /// How many there are.
+    /// The number of instances.
     pub instances: u64,
-    /// Whether there may be more: there were too many to count them all.
+    /// Whether counting stopped early, so that `instances` is a lower bound.
     pub is_more: bool,
 }
 
-/// Running instances by their programs, of one name.
+/// The number of a worker's running instances by program.
 #[derive(Default)]
 struct Counted {
     by_program: BTreeMap<ProgramId, u64>,
@@ -61,7 +61,7 @@ struct Counted {
 }
 
 impl Door {
-    /// The workers that serve names which a deploy is about to give to its own.
+    /// Returns the currently deployed workers that activating `names` would replace.
     pub(super) async fn replaced(
         &self,
         namespace: &Namespace,
@@ -79,7 +79,7 @@ impl Door {
             let Some(program) = before.filter(|before| before != new) else {
                 continue;
             };
-            // A program that cannot be read says nothing of itself; the deploy goes on.
+            // An unreadable program is omitted from the report; it must not fail the deploy.
             let Some(old) = self.program_by(namespace, name, program).await else {
                 continue;
             };
@@ -99,7 +99,7 @@ impl Door {
         replaced
     }
 
-    /// The running instances of replaced workers, by the programs that they go on with.
+    /// Counts the running instances of replaced workers by their older program.
     pub async fn older(&self, namespace: &Namespace, replaced: &[Replaced]) -> Vec<Older> {
         let deadline = Instant::now() + COUNT_WITHIN;
         let mut older = Vec::new();
@@ -175,7 +175,7 @@ impl Door {
     }
 }
 
-/// The options that a worker had and another has not.
+/// Returns the options that are set in `old` but not in `new`.
 fn lost(old: &WorkerOptions, new: &WorkerOptions) -> Vec<&'static str> {
     let options = [
         ("key", old.keyed(), new.keyed()),

@@ -1,7 +1,6 @@
-//! Gives a name back to the program that served it before, and running instances with it.
+//! Rolls a worker back to its previous program and migrates its running instances.
 //!
-//! Before it: `POST …/programs/NAME/rollback`. After it: the name, then the instances (`migrate`). Guarantees: nothing is
-//! compiled anew, so the program is the very one that served before. Leaves to others: which instances can move back.
+//! Nothing is recompiled: the stored program is reactivated.
 
 use std::sync::Arc;
 
@@ -13,10 +12,11 @@ use crate::door::questions::ServedBefore;
 use crate::door::{Consistency, Door, DoorError};
 
 impl Door {
-    /// Takes the last deploy of a name back. Gives the program that serves it from then on, or would.
+    /// Reverts the last deploy of a worker, or previews that if `dry_run` is set. Returns the restored program and the
+    /// migration results.
     ///
     /// # Errors
-    /// No other program is known to have served it, or a shard has no leader in time.
+    /// If no previous program is known or a shard has no leader in time.
     pub async fn rollback(
         &self,
         name: &Address,
@@ -29,7 +29,7 @@ impl Door {
         let before = self.ask(home, asked, Consistency::Linearisable).await?;
         let before = before.ok_or_else(|| {
             let what =
-                format!("no earlier program of {name} is known: deploy the script that you want");
+                format!("no previous program of {name} is known; deploy the desired script instead");
             DoorError::BadRequest(what)
         })?;
         let program = self.program(before, name).await?;

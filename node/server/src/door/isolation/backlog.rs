@@ -12,10 +12,10 @@ use crate::door::questions::Backlogs;
 use crate::door::{Consistency, Door, DoorError};
 
 impl Door {
-    /// The names that have a backlog or are paused, longest backlog first.
+    /// Returns the workers and services that have a backlog or are paused, longest backlog first.
     ///
     /// # Errors
-    /// A shard cannot be read, or an upgrade is in progress.
+    /// If a shard cannot be read or an upgrade is in progress.
     pub async fn backlogs(&self) -> Result<Vec<BacklogView>, DoorError> {
         if !self.supports(vm::semantics::schedules_fairly) {
             return Err(self.not_one_release());

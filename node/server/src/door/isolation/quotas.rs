@@ -38,10 +38,10 @@ struct Scanned {
 }
 
 impl Door {
-    /// The quota and the usage of a namespace.
+    /// Returns the quota and usage of a namespace.
     ///
     /// # Errors
-    /// A shard cannot be read, or an upgrade is in progress.
+    /// If a shard cannot be read or an upgrade is in progress.
     pub async fn quota(&self, namespace: &Namespace) -> Result<QuotaView, DoorError> {
         let usages = self.usages(namespace).await?;
         let records = || usages.iter().filter_map(|usage| usage.record.as_ref());
@@ -103,7 +103,7 @@ impl Door {
         }
     }
 
-    /// The usage of each shard, in the order of the shards.
+    /// Returns the usage in each shard, in shard order.
     async fn usages(&self, namespace: &Namespace) -> Result<Vec<Usage>, DoorError> {
         if !self.supports(vm::semantics::schedules_fairly) {
             return Err(self.not_one_release());
@@ -166,7 +166,7 @@ impl Door {
         Ok(Some(all))
     }
 
-    /// The namespaces that this node has to balance.
+    /// Returns the namespaces whose quotas this node must balance.
     async fn balanced_namespaces(&self) -> Vec<Namespace> {
         if !self.groups.leads(FIRST_SHARD) {
             return Vec::new();
@@ -181,7 +181,7 @@ impl Door {
     }
 }
 
-/// The new allowance of each shard; `None` if it is unchanged or the shard has no quota.
+/// Returns the new allowance of each shard; `None` if it is unchanged or the shard has no quota.
 fn allowances(usages: &[Usage], scan: Option<&[Scanned]>, now_ms: u64) -> Vec<Option<Allowance>> {
     let records = || usages.iter().filter_map(|usage| usage.record.as_ref());
     let Some(first) = records().next() else {

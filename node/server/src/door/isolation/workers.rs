@@ -62,7 +62,7 @@ impl Door {
         })
     }
 
-    /// Makes the starts of these workers that are queued or in flight begin in a new program.
+    /// Redirects the queued and in-flight starts of these workers to a new program.
     pub(in crate::door) async fn redirect_starts(
         &self,
         names: &[Address],
@@ -74,7 +74,7 @@ impl Door {
         let operation = self.header(None, None)?.stamp.id;
         let control = |change| self.control(names, operation, change);
         control(ControlChange::Redirect(to)).await?;
-        // Only now has every shard stopped beginning runs in the old program.
+        // Only now has every shard stopped starting runs in the old program.
         let until = control(ControlChange::Redirect(to)).await?.time;
         control(ControlChange::Close(until)).await.map(drop)
     }
@@ -123,7 +123,7 @@ impl Door {
         match self.propose(shard, command).await? {
             Outcome::Controlled(controlled) => Ok(controlled),
             Outcome::Refused(refusal) => Err(DoorError::Refused(refusal)),
-            other => panic!("a control is applied or refused, not {other:?}"),
+            other => panic!("unexpected outcome of a control command: {other:?}"),
         }
     }
 

@@ -1,6 +1,6 @@
-//! Questions of every kind as one type, and as they travel between nodes. `reads`, which finds a replica that answers,
-//! comes before and after it. Guarantees: an answer belongs to its question; a node that does not know a question says so.
-//! Left to others: what a question is answered with.
+//! Type erasure and the wire format for shard queries.
+//!
+//! A response carries a tag that is checked against its query. A node reports an unknown query as an error.
 
 use bytes::Bytes;
 use cluster::query::QueryError;
@@ -12,21 +12,21 @@ use transport::codec::{self, EncodeError};
 use super::{Question, Select};
 use crate::door::Door;
 
-/// Bytes of a question or an answer between nodes: a page with the largest of its rows, or an instance with
-/// its state and its program's view of it.
+/// The maximum size of an encoded query or response. It fits a page of the largest rows, or an instance with its
+/// decoded state.
 const READ_BYTES_MAX: usize = 4 * cluster::limits::PAGE_BYTES_MAX;
 
-/// How fresh an answer has to be.
+/// The consistency level of a read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Consistency {
-    /// It has everything that was acknowledged before the question.
+    /// The read reflects every write acknowledged before it started.
     #[default]
     Linearisable,
-    /// Whatever the replica has.
+    /// The read uses the replica's current state, which may be stale.
     Local,
 }
 
-/// A question as it travels: its number and its content stand where a variant of an enum would.
+/// The wire form of a query. `number` and `query` are encoded like an enum variant.
 #[derive(Serialize, Deserialize)]
 struct Asked<Q> {
     shard: ShardId,
@@ -35,30 +35,30 @@ struct Asked<Q> {
     consistency: Consistency,
 }
 
-/// What a node says to another's question.
+/// The wire form of a response.
 #[derive(Serialize, Deserialize)]
 enum Reply<A> {
-    /// The number of the answer, and the answer.
+    /// The response tag and the response.
     Answer(u32, A),
     Failed(String),
 }
 
-/// A question with its answer, once there is one.
+/// A query and, once executed, its response.
 pub(in crate::door) struct Pending<Q: Question> {
     question: Q,
     answer: Option<Q::Answer>,
 }
 
-/// A question of whatever kind: finding a replica that answers is compiled once, not for each of them.
+/// A type-erased query, so that the routing code is compiled once instead of once per query type.
 pub(in crate::door) trait AnyQuestion: Send {
     fn is_long(&self) -> bool;
-    /// Answers it from a replica here.
+    /// Executes the query on a local replica.
     fn find(&mut self, door: &Door, reader: &dyn StateReader) -> Result<(), QueryError>;
-    /// What another node is asked.
+    /// Encodes the query for another node.
     fn call(&self, shard: ShardId, consistency: Consistency) -> Result<Bytes, EncodeError>;
-    /// Takes what that node said, or why it has no answer.
+    /// Decodes and stores another node's response, or returns its error.
     fn take(&mut self, reply: &[u8]) -> Result<(), String>;
-    /// What the node that asked is told.
+    /// Encodes the response for the requesting node.
     fn reply(&self) -> Bytes;
 }
 
@@ -70,9 +70,9 @@ impl<Q: Question> Pending<Q> {
         }
     }
 
-    /// The answer, after one was found.
+    /// Returns the response. Panics if the query has not been executed.
     pub(in crate::door) fn answer(self) -> Q::Answer {
-        self.answer.expect("an answer was found")
+        self.answer.expect("the query was executed")
     }
 }
 
@@ -102,29 +102,29 @@ impl<Q: Question> AnyQuestion for Pending<Q> {
                 self.answer = Some(answer);
                 Ok(())
             }
-            Ok(Reply::Answer(..)) => Err("it answers another question".to_owned()),
+            Ok(Reply::Answer(..)) => Err("the response belongs to a different query".to_owned()),
             Ok(Reply::Failed(why)) => Err(why),
             Err(error) => Err(error.to_string()),
         }
     }
 
     fn reply(&self) -> Bytes {
-        let answer = self.answer.as_ref().expect("only an answer is told");
+        let answer = self.answer.as_ref().expect("the query was executed");
         let reply = Reply::Answer(Q::ANSWERED, answer);
         codec::encode(&reply, READ_BYTES_MAX).unwrap_or_else(|error| failed(&error.to_string()))
     }
 }
 
-/// What a node is told that gets no answer.
+/// Encodes an error response.
 pub(in crate::door) fn failed(why: &str) -> Bytes {
     codec::encode(&Reply::<()>::Failed(why.to_owned()), READ_BYTES_MAX)
-        .expect("a short reason fits an answer")
+        .expect("an error message fits in a response")
 }
 
-/// What another node asks, of which shard, and how fresh the answer has to be.
+/// A query from another node, with its shard and consistency level.
 pub(in crate::door) type AskedHere = (ShardId, Box<dyn AnyQuestion>, Consistency);
 
-/// Reads a question by the number of its kind.
+/// Decodes a query by its tag.
 pub(in crate::door) fn asked(call: &[u8]) -> Result<AskedHere, String> {
     let number = codec::decode_first::<(ShardId, u32)>(call, READ_BYTES_MAX);
     let ((_, number), _) = number.map_err(|error| error.to_string())?;
@@ -133,7 +133,7 @@ pub(in crate::door) fn asked(call: &[u8]) -> Result<AskedHere, String> {
             match number {
                 $(super::$question::ASKED => asked_of::<super::$question>(call),)*
                 Select::ASKED => asked_of::<Select>(call),
-                _ => Err("this node runs an earlier version, which does not know the question".to_owned()),
+                _ => Err("this node runs an earlier release that does not support the query".to_owned()),
             }
         };
     }

@@ -31,7 +31,7 @@ impl Question for Missed {
     }
 }
 
-/// What a run or a gate waits for, if it cannot continue by itself.
+/// What a blocked run or concurrency limiter is waiting for.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct WaitsFor(pub Node);
 
@@ -58,7 +58,8 @@ impl Door {
             let program = self.program(view.program, &view.address).await.ok()?;
             let run = script::run(&program, view.snapshot.as_ref()?).ok()?;
             run.waits_only_for_replies().then_some(())?;
-            // Shards are read at different moments. If no run has moved between two searches, all waited at once.
+            // Shards are read at different times. If no run advanced between two searches, all were blocked
+            // simultaneously.
             let found = self.search(&view.address, Consistency::Local).await?;
             let again = self.search(&view.address, Consistency::Linearisable);
             (again.await? == found).then(|| found.to_string())

@@ -1,4 +1,4 @@
-//! Queries for backlogs and quotas. Nodes know them from semantics version 4 on.
+//! Queries for backlogs and quotas, available from semantics version 4.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use transport::{Address, Namespace};
 use super::Question;
 use crate::door::Door;
 
-/// The backlogs of a shard by name, and the quotas that may hold them.
+/// The backlogs of a shard by name, and the quotas that may throttle them.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Backlogs;
 

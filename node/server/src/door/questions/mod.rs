@@ -1,8 +1,6 @@
-//! The questions to the state of a shard, each with its answer.
+//! The read-only queries that a shard replica can execute.
 //!
-//! Before it: handlers and `reads`, which asks a replica here or elsewhere. After it: `cluster::query`.
-//! Guarantees: a question has one kind of answer; both are known to other nodes by numbers that never change.
-//! Leaves to others: which replica answers, and how fresh it has to be.
+//! Nodes identify queries and responses by numeric tags, which must never change.
 
 pub mod asking;
 mod flow;
@@ -27,36 +25,36 @@ pub use isolation::{Backlogs, QuotaUsage, StoredBytes};
 
 pub use flow::{Missed, WaitsFor};
 
-/// Something that a replica of a shard can tell.
+/// A read-only query on a shard's state.
 pub trait Question: Serialize + DeserializeOwned + Send + Sync {
-    /// What it tells.
+    /// The result type.
     type Answer: Serialize + DeserializeOwned + Send;
-    /// The number of the question between nodes.
+    /// The query's tag on the wire.
     const ASKED: u32;
-    /// The number of the answer.
+    /// The response's tag on the wire.
     const ANSWERED: u32;
-    /// Whether an answer may take milliseconds of computing.
+    /// Whether execution may take milliseconds of CPU time.
     const IS_LONG: bool = false;
 
-    /// Looks at the state.
+    /// Executes the query.
     ///
     /// # Errors
-    /// The store's, or a corrupt record.
+    /// If the store fails or a record is corrupt.
     fn answer(&self, door: &Door, reader: &dyn StateRead) -> Result<Self::Answer, QueryError>;
 }
 
-/// An instance with what its program says of its state.
+/// An instance with its decoded state.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Shown {
     /// The instance.
     pub view: InstanceView,
-    /// The values of its open `withState` blocks, outermost first.
+    /// The values of the open `withState` blocks, outermost first.
     pub state: Vec<Body>,
-    /// What a reactive function came to, with its sources.
+    /// The result and sources of a reactive function.
     pub computed: Option<Body>,
 }
 
-/// One instance, with what is shown of it.
+/// An instance with its decoded state.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Instance(pub Address);
 
@@ -83,16 +81,16 @@ impl Question for Instance {
     }
 }
 
-/// Instances of a namespace or of one name.
+/// A page of the instances of a namespace or worker.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Instances {
     /// The namespace.
     pub namespace: Namespace,
-    /// Only this name.
+    /// Restricts the page to this worker.
     pub name: Option<Address>,
-    /// Only what follows this one.
+    /// The last instance of the previous page.
     pub after: Option<Address>,
-    /// How many rows are wanted at most.
+    /// The maximum number of rows.
     pub limit: usize,
 }
 
@@ -112,9 +110,9 @@ impl Question for Instances {
 pub struct History {
     /// The instance.
     pub address: Address,
-    /// The first step wanted.
+    /// The first step.
     pub from: u64,
-    /// How many rows are wanted at most.
+    /// The maximum number of rows.
     pub limit: usize,
 }
 
@@ -128,14 +126,14 @@ impl Question for History {
     }
 }
 
-/// What an instance put out; nothing where there is no such instance.
+/// A page of an instance's outbox; `None` if the instance does not exist.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Output {
     /// The instance.
     pub address: Address,
-    /// The first number wanted.
+    /// The first message number.
     pub from: u64,
-    /// How many rows are wanted at most.
+    /// The maximum number of rows.
     pub limit: usize,
 }
 
@@ -149,7 +147,7 @@ impl Question for Output {
     }
 }
 
-/// An instance of a reactive function with its result, where it has one.
+/// An instance of a reactive function with its result, if it has one.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Computed(pub Address);
 
@@ -164,7 +162,7 @@ impl Question for Computed {
     }
 }
 
-/// What became of a message, with its kind.
+/// The record and kind of a message.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Message(pub MessageId);
 
@@ -182,9 +180,9 @@ impl Question for Message {
 /// A page of the messages of a story, with their kinds.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Story {
-    /// Any message of it.
+    /// Any message of the story.
     pub id: MessageId,
-    /// Only those that follow this one.
+    /// The last message of the previous page.
     pub after: Option<MessageId>,
 }
 
@@ -208,7 +206,7 @@ fn with_kind(
     Ok((message, kind))
 }
 
-/// The program that serves a bare name, where one does; asked of the name's home shard.
+/// The active program of a worker name. Must be sent to the name's home shard.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Serving(pub Address);
 
@@ -222,7 +220,7 @@ impl Question for Serving {
     }
 }
 
-/// The bytes of a program, where the shard has it.
+/// An encoded program, if it is installed in the shard.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Program(pub ProgramId);
 
@@ -239,9 +237,9 @@ impl Question for Program {
 /// Dead letters with their numbers.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct DeadLetters {
-    /// The first number wanted.
+    /// The first number.
     pub from: u64,
-    /// How many rows are wanted at most.
+    /// The maximum number of rows.
     pub limit: usize,
 }
 
@@ -255,10 +253,10 @@ impl Question for DeadLetters {
     }
 }
 
-/// The last number that the shard put into its channel to another; 0 for none.
+/// The last sequence number that the shard sent to another shard; 0 if none.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Sent {
-    /// The other.
+    /// The target shard.
     pub to: ShardId,
 }
 
@@ -272,10 +270,10 @@ impl Question for Sent {
     }
 }
 
-/// The last number that the shard took from its channel from another; 0 for none.
+/// The last sequence number that the shard received from another shard; 0 if none.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Taken {
-    /// The other.
+    /// The source shard.
     pub from: ShardId,
 }
 
@@ -289,7 +287,7 @@ impl Question for Taken {
     }
 }
 
-/// The last frame of an instance at a step or before it, with its step, where one is kept.
+/// The last retained frame of an instance at or before a step, with its step number.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Frame {
     /// The instance.
@@ -308,7 +306,7 @@ impl Question for Frame {
     }
 }
 
-/// What is known of the reply to the client of a message.
+/// The status of the reply to a client's message.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Reply(pub MessageId);
 
@@ -322,14 +320,14 @@ impl Question for Reply {
     }
 }
 
-/// Running instances by their programs, and what they would do in another one.
+/// A page of running instances, counted by program, with an optional migration preview.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Moving {
-    /// Their name.
+    /// The worker.
     pub name: Address,
-    /// Only what follows this one.
+    /// The last instance of the previous page.
     pub after: Option<Address>,
-    /// The other program.
+    /// The migration to preview.
     pub by: Option<Moves>,
 }
 
@@ -344,12 +342,12 @@ impl Question for Moving {
     }
 }
 
-/// Instances of a namespace or of one name that do one thing; nothing where the shard lists them not, or not yet.
+/// A page of instances with a given status; `None` if the shard has no complete index for it.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Doing {
-    /// What they do.
+    /// The status.
     pub standing: Standing,
-    /// Of which namespace or name, and which page of them.
+    /// The scope and page.
     pub of: Instances,
 }
 
@@ -365,12 +363,12 @@ impl Question for Doing {
     }
 }
 
-/// Instances of a namespace or of one name that have some labels, and the one behind which the next page begins.
+/// A page of instances with the given labels, and the cursor of the next page.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Labelled {
-    /// All that they have.
+    /// The required labels.
     pub labels: Vec<Label>,
-    /// The instances that are looked at.
+    /// The scope and page.
     pub of: Instances,
 }
 
@@ -400,12 +398,12 @@ impl Question for LabelsOf {
     }
 }
 
-/// How many instances of each name do what, a page of names; nothing where the shard has not counted all of them.
+/// A page of instance counts by worker and status; `None` if the shard is still counting.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Counts {
     /// The namespace.
     pub namespace: Namespace,
-    /// Only what follows this name.
+    /// The last worker of the previous page.
     pub after: Option<Address>,
 }
 
@@ -419,12 +417,12 @@ impl Question for Counts {
     }
 }
 
-/// The last step that an instance had taken at a moment, where one is kept.
+/// The last retained step of an instance up to a point in time.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct LastUntil {
     /// The instance.
     pub address: Address,
-    /// The moment.
+    /// The point in time.
     pub until: Until,
 }
 
@@ -438,7 +436,7 @@ impl Question for LastUntil {
     }
 }
 
-/// When an instance took a step, where it is kept.
+/// The time of a step, if it is retained.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct TakenAt {
     /// The instance.
@@ -457,7 +455,7 @@ impl Question for TakenAt {
     }
 }
 
-/// The limits of turns, each with the time from which on they held.
+/// The history of the VM limits, each with the time at which it took effect.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct LimitsSince;
 
@@ -471,12 +469,12 @@ impl Question for LimitsSince {
     }
 }
 
-/// The program that served a name at a moment, where that is kept.
+/// The program that was active for a worker name at a point in time, if that is still known.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ServedAt {
-    /// The name.
+    /// The worker.
     pub name: Address,
-    /// The moment.
+    /// The point in time.
     pub at: HybridTime,
 }
 
@@ -490,10 +488,10 @@ impl Question for ServedAt {
     }
 }
 
-/// The last program that served a name before the one that serves it now, where that is kept.
+/// The program that was active for a worker name before the current one, if that is still known.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ServedBefore {
-    /// The name.
+    /// The worker.
     pub name: Address,
 }
 
@@ -507,7 +505,7 @@ impl Question for ServedBefore {
     }
 }
 
-/// Whether the schedule of a name is paused.
+/// Whether a worker's schedule is paused.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct IsPaused(pub Address);
 
@@ -521,7 +519,7 @@ impl Question for IsPaused {
     }
 }
 
-/// The run that the schedule of a name has started and that works.
+/// The active run that a worker's schedule started.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ScheduledRun(pub Address);
 
@@ -535,7 +533,7 @@ impl Question for ScheduledRun {
     }
 }
 
-/// When the next delay or time limit of an instance ends.
+/// When the next timer of an instance fires.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct NextTimer(pub Address);
 
@@ -549,7 +547,7 @@ impl Question for NextTimer {
     }
 }
 
-/// Whether an instance has left all messages of its mailbox for a later wait.
+/// Whether an instance has deferred all messages in its mailbox to a later wait.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Keeps(pub Address);
 
@@ -563,7 +561,7 @@ impl Question for Keeps {
     }
 }
 
-/// With what token the answer of a step may be posted, and its last request.
+/// The callback token of a step, and the id of its last request.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct PostedStep(pub vm::StepKey);
 
@@ -595,7 +593,7 @@ impl Question for Requests {
     }
 }
 
-/// Instances that an expression chooses.
+/// A page of the instances that match an expression.
 impl Question for Select {
     type Answer = Selected;
     const ASKED: u32 = 15;

@@ -1,7 +1,7 @@
-//! Who makes a request, and what they may see.
+//! Identifies the client of a request and checks its permissions.
 //!
-//! A route is authorized by its path. A handler that returns data of workers which the path does not name must also ask
-//! [`Caller`] about each owner of that data.
+//! A route is authorized by its path. A handler that returns data of workers that the path does not name must also
+//! check each owner of that data with [`Caller`].
 
 use std::sync::{Arc, OnceLock};
 
@@ -16,7 +16,7 @@ use crate::access::{Access, Client, Need, Rules, Wanted};
 use crate::http::encryption::Certified;
 use crate::http::{Context, problems};
 
-/// What stands before a token.
+/// The prefix of a token in the `Authorization` header.
 const BEARER: &str = "Bearer ";
 
 /// How a request identifies its client.
@@ -37,7 +37,7 @@ impl Credential {
         token().or_else(certificate).unwrap_or(Credential::None)
     }
 
-    /// The client that it identifies now.
+    /// Returns the client that the credential currently identifies.
     pub(super) async fn client(&self, access: &Access, rules: &Rules) -> Option<Client> {
         match self {
             Credential::Token(token) => access.who(rules, token).await,
@@ -55,7 +55,7 @@ pub(super) struct Known {
     pub(super) owner: OnceLock<String>,
 }
 
-/// The client of a request; none if the node has no rules.
+/// The client of a request; `None` on an unsecured node.
 pub(in crate::http) struct Caller(pub(super) Option<Arc<Known>>);
 
 impl FromRequestParts<Context> for Caller {
@@ -70,7 +70,7 @@ impl FromRequestParts<Context> for Caller {
 }
 
 impl Caller {
-    /// Whether the caller may read the worker of an address.
+    /// Returns whether the caller may read the worker of an address.
     pub(in crate::http) fn may_read(&self, owner: &Address) -> bool {
         self.may(Need::Read, owner)
     }
@@ -104,7 +104,7 @@ impl Caller {
     }
 }
 
-/// Why a client may not do what it wants; none if it may.
+/// Returns the error response if the client lacks the permission.
 pub(super) fn refusal(client: Option<&Client>, wanted: &Wanted<'_>) -> Option<Problem> {
     match (client, wanted.need) {
         (_, Need::Nothing) | (Some(_), Need::Name) => None,
@@ -115,14 +115,14 @@ pub(super) fn refusal(client: Option<&Client>, wanted: &Wanted<'_>) -> Option<Pr
 }
 
 fn unknown_client() -> Problem {
-    let what = "the request has no token that this cluster knows";
-    let problem = Problem::new(401, "E-unknown-client", "who asks is not known", what);
+    let what = "the request has no valid token";
+    let problem = Problem::new(401, "E-unknown-client", "authentication required", what);
     problem.with_hint(
-        "put your token into a file and name it in TROUPE_TOKEN_FILE, or send `Authorization: Bearer TOKEN`",
+        "set TROUPE_TOKEN_FILE to a file that contains your token, or send `Authorization: Bearer TOKEN`",
     )
 }
 
 fn not_allowed(detail: String) -> Problem {
-    let problem = Problem::new(403, "E-not-allowed", "the client may not do this", detail);
-    problem.with_hint("an administrator adds the right to `may` in `access.toml`")
+    let problem = Problem::new(403, "E-not-allowed", "permission denied", detail);
+    problem.with_hint("ask an administrator to add the permission to `may` in `access.toml`")
 }

@@ -1,7 +1,7 @@
-//! Keeps checking the credentials of a request that is still open.
+//! Rechecks the credentials of a request while it is open.
 //!
-//! A stream or long poll can outlive the token, key, certificate or right that admitted it. A change of the rules is noticed
-//! before the next byte is sent; everything else within [`RECHECK_EVERY`].
+//! A stream or long poll can outlive the token, key, certificate or permission that admitted it. A change of the rules
+//! is noticed before the next byte is sent; everything else within [`RECHECK_EVERY`].
 
 use std::io;
 use std::sync::Arc;
@@ -74,7 +74,7 @@ pub(super) fn guard_body(
         Body::from_stream(futures::stream::poll_fn(move |context| {
             chunks.poll_next_unpin(context).map(|next| match next {
                 Some(chunk) => Some(chunk.map_err(io::Error::other)),
-                // An event stream may end cleanly: the client reconnects and is told why it is refused. A truncated
+                // An event stream may end cleanly: the client reconnects and receives the rejection. A truncated
                 // download must not look complete.
                 None => chunks
                     .take_result()

@@ -16,7 +16,7 @@ const DAY_SECONDS: u64 = 24 * 60 * 60;
 const CERTIFICATE_WARNING_DAYS: u64 = 14;
 
 impl Context {
-    /// The source of the problems of this node. `state` is its state folder.
+    /// Returns the source of this node's problem reports. `state` is its state directory.
     pub(crate) fn problem_source(&self, state: &Path) -> ProblemSource {
         source(self, DiskStores::damaged_folder(state))
     }
@@ -34,12 +34,13 @@ fn source(context: &Context, damaged_state: PathBuf) -> ProblemSource {
             || encryption.as_ref().is_some_and(|one| one.is_refused())
         {
             let text =
-                "it ignores an invalid file in its folder of secrets; its log names the file";
+                "it is ignoring an invalid file in its secrets directory; see its log for the file name";
             problems.push(Problem::error("secrets", text.to_owned()));
         }
         if damaged_state.exists() {
             let text = format!(
-                "E-store-corrupt: its state folder was damaged and has been replaced; delete `{}` to end this warning",
+                "E-store-corrupt: its state directory was damaged and has been replaced; delete `{}` to clear \
+                 this warning",
                 damaged_state.display()
             );
             problems.push(Problem::warning("replica", text));
@@ -62,7 +63,7 @@ fn of_subscriptions(door: &Door) -> Vec<Problem> {
     });
     let others = refused
         .iter()
-        .map(|pattern| format!("the NATS server refuses its subscription to `{pattern}`"));
+        .map(|pattern| format!("the NATS server rejects its subscription to `{pattern}`"));
     workers
         .chain(others)
         .map(|text| Problem::error("subscription", text))
