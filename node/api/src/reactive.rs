@@ -32,6 +32,7 @@ pub struct SourceView {
 }
 
 /// An event in a stream of reactive results.
+// Clients deserialize it as a `ReactiveView`, because serde cannot read raw JSON through `flatten`.
 #[derive(Clone, Debug, Serialize)]
 pub struct ReactiveEvent {
     /// The position in the stream, as `INCARNATION-NUMBER`. Use it to resume the stream.

@@ -1,7 +1,4 @@
-//! What a certificate says: whom it names, and when it ends.
-//!
-//! Before it: the files of a folder of secrets, and clients that show one. After it: who may do what, and warnings. Leaves to
-//! others: whether it is to be trusted (`rustls`).
+//! Reads the names and expiry time of X.509 certificates. Does not validate them.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -12,7 +9,7 @@ use x509_cert::der::Decode;
 use x509_cert::ext::pkix::SubjectAltName;
 use x509_cert::ext::pkix::name::GeneralName;
 
-/// The DNS names and URIs that a certificate is for.
+/// Returns the DNS names and URIs in a certificate's subject alternative names.
 #[must_use]
 pub fn names(certificate: &CertificateDer<'_>) -> Vec<String> {
     let Ok(certificate) = Certificate::from_der(certificate) else {
@@ -30,7 +27,8 @@ pub fn names(certificate: &CertificateDer<'_>) -> Vec<String> {
     names.collect()
 }
 
-/// Seconds until the first certificate of a PEM text ends; below 0 where it has. None where there is none.
+/// Returns the seconds until the first certificate in `pem` expires: negative if it has expired, `None` if there is
+/// none.
 #[must_use]
 pub fn seconds_left(pem: &[u8]) -> Option<i64> {
     let first = CertificateDer::pem_slice_iter(pem).next()?.ok()?;

@@ -1,5 +1,6 @@
-//! A node, put together: data folder, bus, log, stores, groups, door, HTTP, telemetry. `dev`, `demo`,
-//! `node`, `bench` and the tests start the same node; they differ only in `Config` and in the bus.
+//! Assembles a node from its data directory, bus, log, stores, raft groups, gateway, HTTP server and telemetry.
+//!
+//! `dev`, `demo`, `node`, `bench` and the tests all start this node; only the `Config` and the bus differ.
 
 use std::fs::{DirBuilder, File, TryLockError};
 use std::io::ErrorKind;
@@ -35,23 +36,23 @@ use crate::restoring;
 use crate::subscriptions::serve_subscriptions;
 use crate::telemetry::OtlpSink;
 
-/// How long leads may take to be handed over when the node goes.
+/// The time limit for transferring leadership at shutdown.
 const LEAVE_DEADLINE: Duration = Duration::from_secs(8);
-/// Bytes that one message of the bus has to take: entries, batches of channels and pieces of what is larger travel
-/// whole.
+/// The smallest maximum payload that the bus must support. Log entries, channel batches and chunks are not split
+/// further.
 pub const BUS_BYTES_MIN: usize = 1 << 20;
-/// Threads that apply entries. A group stays on one of them.
+/// The number of threads that apply entries. Each group is pinned to one.
 const APPLY_THREADS: usize = 2;
-/// The file of a data folder that a node holds locked.
+/// The lock file in the data directory.
 pub(crate) const LOCK: &str = "lock";
-/// The folders of a data folder.
+/// The subdirectories of the data directory that a restore replaces.
 pub(crate) const FOLDERS: [&str; 4] = ["identity", "log", "received", "state"];
 
 /// A running node.
 pub struct Node {
-    /// Its door.
+    /// The node's gateway.
     pub door: Arc<Door>,
-    /// Where it serves HTTP.
+    /// The address of the HTTP server.
     pub http: SocketAddr,
     groups: Groups,
     server: Server,
@@ -60,17 +61,15 @@ pub struct Node {
     quotas: JoinHandle<()>,
     sink: Option<Arc<OtlpSink>>,
     leaving: watch::Sender<bool>,
-    // Held as long as the node lives: two nodes on one folder would destroy each other's log.
+    // Held for the node's lifetime: two nodes in one directory would corrupt the log.
     _lock: File,
 }
 
 impl Node {
-    /// Starts a node on a bus, and returns once it is a member of its cluster; it answers `/healthz` and
-    /// `/readyz` from the beginning.
+    /// Starts a node and waits until it has joined its cluster. `/healthz` and `/readyz` are served in the meantime.
     ///
     /// # Errors
-    /// The folder, the address or the bus cannot be used, or the log is damaged; the error says which
-    /// and why.
+    /// If the data directory, the HTTP address or the bus is unusable, or the log is damaged.
     pub fn start(config: &Config, buses: Buses) -> BoxFuture<'_, anyhow::Result<Node>> {
         Box::pin(Node::compose(config, buses))
     }
@@ -126,7 +125,7 @@ impl Node {
         answer_queries(&door);
         let bus_door = serve_bus(&door).await?;
         let subscriptions = serve_subscriptions(&door, &outside);
-        // Set once, here.
+        // Cannot fail, because this is the only `set`.
         let _ = served.set(Arc::clone(&door));
         Ok(Node {
             quotas: balance_quotas(&door),
@@ -142,7 +141,7 @@ impl Node {
         })
     }
 
-    /// Hands its leads over, finishes what is under way, and stops.
+    /// Transfers leadership, finishes in-flight requests and stops.
     pub async fn stop(self) {
         self.leaving.send_replace(true);
         self.bus_door.abort();
@@ -152,7 +151,9 @@ impl Node {
             .await
             .is_err()
         {
-            tracing::warn!("leadership was not transferred in time; the others elect");
+            tracing::warn!(
+                "leadership transfer timed out; the remaining nodes will hold an election"
+            );
         }
         self.server.stop().await;
         if let Some(sink) = &self.sink {
@@ -160,12 +161,12 @@ impl Node {
         }
     }
 
-    /// Waits until the node cannot go on, and says why.
+    /// Waits for a fatal error and returns its description.
     pub async fn failed(&self) -> String {
         self.groups.failed().await
     }
 
-    /// Stops at once, without a word to the others, as a killed process does.
+    /// Stops immediately without notifying other nodes, like a killed process.
     pub async fn crash(self) {
         self.groups.abort();
         self.bus_door.abort();
@@ -175,22 +176,22 @@ impl Node {
     }
 }
 
-/// Why an address cannot be served, with what to do.
+/// Adds a suggested fix to an error from binding the HTTP address.
 fn unserved(http: &str, error: std::io::Error) -> anyhow::Error {
     let what = match error.kind() {
         ErrorKind::AddrInUse => {
             format!(
-                "another program serves `{http}`: end it, or choose another address with --http"
+                "address `{http}` is already in use; stop the other process or choose another address with --http"
             )
         }
         _ => format!(
-            "cannot serve HTTP at `{http}`: an address is HOST:PORT, such as 127.0.0.1:7070"
+            "cannot listen for HTTP on `{http}`; expected HOST:PORT, such as 127.0.0.1:7070"
         ),
     };
     anyhow::Error::new(error).context(what)
 }
 
-/// The rules of who may do what, where there are some.
+/// Loads the access rules. Without them, a non-loopback address requires `open`.
 fn access(config: &Config, http: SocketAddr) -> anyhow::Result<Option<Arc<Access>>> {
     if let Some(folder) = &config.secrets {
         return Access::open(folder).map(Some);
@@ -200,11 +201,12 @@ fn access(config: &Config, http: SocketAddr) -> anyhow::Result<Option<Arc<Access
     }
     if !config.open {
         bail!(
-            "E-open: {http} can be reached by others, and nobody is known here: `troupe secrets new DIR --admin NAME` makes \
-             rules for --secrets DIR; --open lets everyone do everything"
+            "E-open: {http} is reachable from other machines, but no access rules are configured; create them \
+             with `troupe secrets new DIR --admin NAME` and pass --secrets DIR, or pass --open to allow all \
+             requests"
         );
     }
-    tracing::warn!(%http, "this node is open: whoever reaches it may do everything");
+    tracing::warn!(%http, "this node is unsecured: every client that can reach it has full access");
     Ok(None)
 }
 
@@ -219,13 +221,13 @@ fn sink(config: &Config) -> anyhow::Result<Option<Arc<OtlpSink>>> {
 
 pub(crate) fn lock(data: &Path) -> anyhow::Result<File> {
     make_private(data)
-        .with_context(|| format!("cannot make the data folder `{}`", data.display()))?;
+        .with_context(|| format!("cannot create the data directory `{}`", data.display()))?;
     let path = data.join(LOCK);
     let file = File::create(&path).with_context(|| format!("cannot write `{}`", path.display()))?;
     match file.try_lock() {
         Ok(()) => Ok(file),
         Err(TryLockError::WouldBlock) => bail!(
-            "the data folder `{}` is in use by another node; give each its own --data",
+            "the data directory `{}` is in use by another node; give each node its own --data",
             data.display()
         ),
         Err(TryLockError::Error(error)) => {
@@ -234,7 +236,7 @@ pub(crate) fn lock(data: &Path) -> anyhow::Result<File> {
     }
 }
 
-/// Makes the folder where it is missing. It holds all messages and states, so only the node's own user may look into it.
+/// Creates the directory if it is missing. It holds all messages and state, so only its owner gets access.
 fn make_private(data: &Path) -> std::io::Result<()> {
     let mut folder = DirBuilder::new();
     folder.recursive(true);
@@ -243,10 +245,11 @@ fn make_private(data: &Path) -> std::io::Result<()> {
     folder.create(data)
 }
 
-/// One of the folders in a data folder; makes it where it is missing.
+/// Returns a subdirectory of the data directory, creating it if it is missing.
 pub(crate) fn folder(data: &Path, name: &str) -> anyhow::Result<PathBuf> {
     let path = data.join(name);
-    std::fs::create_dir_all(&path).with_context(|| format!("cannot make `{}`", path.display()))?;
+    std::fs::create_dir_all(&path)
+        .with_context(|| format!("cannot create `{}`", path.display()))?;
     Ok(path)
 }
 
@@ -261,7 +264,7 @@ fn ports(
         cache_bytes: config.store_cache_mib << 20,
         ..DiskSettings::default()
     };
-    // Only a node of a cluster can get its state back from others.
+    // Only a clustered node can restore damaged state from its peers.
     let stores = match config.bus == EMBEDDED {
         true => DiskStores::open(&folder("state")?, stores)?,
         false => DiskStores::open_or_replace(&folder("state")?, stores)?,
@@ -312,13 +315,13 @@ fn groups_config(config: &Config, http: SocketAddr) -> anyhow::Result<GroupsConf
     Ok(groups)
 }
 
-/// Refuses a bus that cannot carry what nodes send each other. Known once it has answered.
+/// Rejects a bus whose maximum payload is too small. The limit is known only once the bus has connected.
 fn check_bus(bus: &dyn Bus) -> anyhow::Result<()> {
     let most = bus.max_payload();
     if (1..BUS_BYTES_MIN).contains(&most) {
         bail!(
-            "the bus takes messages of at most {} KiB and nodes send each other up to {} KiB, however small the messages \
-             of clients are: set `max_payload: 1MB` in the NATS server's configuration",
+            "the bus limits messages to {} KiB, but nodes exchange up to {} KiB regardless of the size of client \
+             messages; set `max_payload: 1MB` in the NATS server's configuration",
             most >> 10,
             BUS_BYTES_MIN >> 10
         );
@@ -334,7 +337,7 @@ fn door_limits(config: &Config) -> DoorLimits {
     }
 }
 
-/// The address that others are told: the name of this machine where it listens on all of its addresses.
+/// Returns the URL advertised to others. It uses the node's name if the server listens on all interfaces.
 fn advertised(config: &Config, http: SocketAddr) -> String {
     let folder = config.secrets.as_deref();
     let scheme = match folder.is_some_and(Encryption::is_in) {
@@ -347,7 +350,7 @@ fn advertised(config: &Config, http: SocketAddr) -> String {
     format!("{scheme}://{http}")
 }
 
-/// The buses of a single node.
+/// Returns the in-process buses of a single node.
 #[must_use]
 pub fn embedded_buses() -> Buses {
     let bus: Arc<dyn Bus> = Arc::new(MemoryNetwork::default().bus(NodeId(1)));

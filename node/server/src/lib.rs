@@ -1,6 +1,6 @@
-//! A node as a server: composition of all parts, the door, HTTP, telemetry and settings. Before it comes the command
-//! line, which says with what settings a node starts; after it the replicas in `cluster-raft`. Names adapters together
-//! with what they serve, so that nothing below knows which bus or store it has.
+//! The Troupe server: gateway, HTTP API, access control, telemetry and settings.
+//!
+//! This crate connects adapters to their ports, so the crates below it do not know which bus or store they use.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod access;

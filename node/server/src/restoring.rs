@@ -1,7 +1,7 @@
-//! A data folder from a backup, for the node that starts on it next. The command comes before it, `cluster_raft`
-//! takes the file apart. Guarantees: only a folder without data is written to; one that was not finished is known by
-//! a mark, which keeps nodes from starting on it, and is begun anew by the next restore. Leaves to others: what is
-//! in the file.
+//! Restores a backup into a data directory.
+//!
+//! Only an empty directory is written to. A marker file identifies an unfinished restore: nodes refuse to start on it,
+//! and the next restore starts over.
 
 use std::fs::File;
 use std::io::{BufReader, ErrorKind};
@@ -21,48 +21,48 @@ use cluster_store::{DiskSettings, DiskStores};
 use crate::composition::{FOLDERS, LOCK, folder, lock};
 use crate::config::Config;
 
-/// The file that marks a folder whose restore is not finished.
+/// The marker file of an unfinished restore.
 const MARK: &str = "restoring";
-/// Bytes that are read from the backup at a time.
+/// The size of the read buffer.
 const BUFFER_BYTES: usize = 1 << 20;
 
-/// Opens a backup.
+/// Opens a backup file.
 ///
 /// # Errors
-/// There is none, or it cannot be read.
+/// If it cannot be opened.
 pub fn open(file: &Path) -> anyhow::Result<File> {
     let opened = File::open(file);
     opened.with_context(|| format!("cannot read the backup `{}`", file.display()))
 }
 
-/// Checks that a backup is whole.
+/// Verifies that a backup is complete and undamaged.
 ///
 /// # Errors
-/// It is not, and where.
+/// If it is not. The error gives the position.
 pub fn check(file: &Path, progress: impl FnMut(u64)) -> anyhow::Result<Summary> {
     let reader = Reader::new(BufReader::with_capacity(BUFFER_BYTES, open(file)?))?;
     Ok(reader.finish(progress)?)
 }
 
-/// Refuses a folder whose restore was not finished.
+/// Rejects a data directory with an unfinished restore.
 ///
 /// # Errors
 /// `E-restore-unfinished`.
 pub fn check_finished(data: &Path) -> anyhow::Result<()> {
     if data.join(MARK).exists() {
         bail!(
-            "E-restore-unfinished: the restore into `{}` was not finished; run it again, or remove the folder",
+            "E-restore-unfinished: the restore into `{}` did not finish; run it again, or remove the directory",
             data.display()
         );
     }
     Ok(())
 }
 
-/// Makes the data folder of the first node of a new cluster from a backup that was checked.
+/// Restores a verified backup as the data directory of a new cluster's first node.
 ///
 /// # Errors
-/// The folder is not empty (`E-restore-folder`), in use or cannot be written, the name is none of a cluster, or
-/// the backup does not fit together.
+/// If the directory is not empty (`E-restore-folder`), in use or not writable, the cluster name is invalid, or the
+/// backup is inconsistent.
 pub async fn restore(
     file: &Path,
     data: &Path,
@@ -106,7 +106,7 @@ pub async fn restore(
     Ok(restored)
 }
 
-/// Refuses a folder that holds anything but a restore that was not finished.
+/// Rejects a directory that contains anything other than an unfinished restore.
 fn check_empty(data: &Path) -> anyhow::Result<()> {
     let entries = match std::fs::read_dir(data) {
         Ok(entries) => entries,
@@ -122,7 +122,7 @@ fn check_empty(data: &Path) -> anyhow::Result<()> {
     match names.iter().find(|name| *name != LOCK) {
         Some(_) if is_ours => Ok(()),
         Some(name) => bail!(
-            "E-restore-folder: `{}` is not empty: it holds `{}`; a backup is restored into an empty folder",
+            "E-restore-folder: `{}` is not empty (it contains `{}`); restore into an empty directory",
             data.display(),
             name.to_string_lossy()
         ),
@@ -130,7 +130,7 @@ fn check_empty(data: &Path) -> anyhow::Result<()> {
     }
 }
 
-/// Marks a folder, and removes what an earlier restore left.
+/// Writes the marker and removes the remains of an earlier restore.
 fn mark(data: &Path) -> anyhow::Result<()> {
     let path = data.join(MARK);
     File::create(&path)
@@ -148,7 +148,7 @@ fn mark(data: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Takes the mark away, once all else is on disk.
+/// Removes the marker once everything else is on disk.
 fn unmark(data: &Path) -> anyhow::Result<()> {
     File::open(data)?.sync_all()?;
     std::fs::remove_file(data.join(MARK))?;

@@ -1,14 +1,11 @@
-//! When the clock starts workers next: a cron that means something else than its author is seen before it runs.
-//!
-//! Before it: compiled scripts. After it: lines of `check` and `dev`, and what HTTP says of a worker. Guarantees: times in
-//! UTC. Leaves to others: starting the runs.
+//! Formats the next scheduled run of workers in UTC, so that authors notice a wrong cron expression before it fires.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use vm::schedule::{Schedule, tick_name};
 use vm::{Program, WorkerDefinition};
 
-/// One line for each worker with a schedule.
+/// Returns one line for each worker with a schedule.
 pub fn next_runs<'a>(programs: impl IntoIterator<Item = &'a Program>) -> Vec<String> {
     let now_ms = now_ms();
     let workers = programs.into_iter().flat_map(Program::workers);
@@ -19,7 +16,7 @@ pub fn next_runs<'a>(programs: impl IntoIterator<Item = &'a Program>) -> Vec<Str
         .collect()
 }
 
-/// The next time of a worker's schedule, where it has one that comes again.
+/// Returns the next scheduled time of a worker, if any.
 pub fn next_time(worker: &WorkerDefinition) -> Option<String> {
     let schedule = worker.options.schedule.as_ref()?;
     schedule.next_after(now_ms()).map(tick_name)
@@ -33,11 +30,12 @@ fn now_ms() -> u64 {
 fn next_run(name: &str, schedule: &Schedule, now_ms: u64) -> String {
     let next = match schedule.next_after(now_ms) {
         Some(time_ms) => format!("{name} runs next at {}", tick_name(time_ms)),
-        None => format!("{name} does not run any more"),
+        None => format!("{name} has no future runs"),
     };
     let days = match schedule.takes_either_day() {
         true => {
-            ": its cron names days of the month and days of the week, and takes days that are either"
+            ": its cron expression restricts both the day of the month and the day of the week, so it runs on \
+             days that match either"
         }
         false => "",
     };

@@ -1,28 +1,26 @@
-//! The files in a node's folder of secrets, named as Kubernetes and cert-manager name them. Each is optional.
-//!
-//! Before it: the setting `secrets`. After it: HTTPS, the bus, direct connections. Leaves to others: `access.toml` (`access`).
+//! The optional files in a node's secrets directory. Their names follow Kubernetes and cert-manager.
 
 use std::path::{Path, PathBuf};
 
 use transport_direct::TlsFiles;
 
-/// As whom the node connects to the bus.
+/// The key with which the node authenticates to the bus.
 pub const BUS_KEY: &str = "bus.key";
-/// The node's certificate, with those between it and its authority.
+/// The node's certificate, followed by its intermediates.
 pub const CERTIFICATE: &str = "tls.crt";
-/// Its key.
+/// The certificate's private key.
 pub const CERTIFICATE_KEY: &str = "tls.key";
-/// The authority that signed the certificates of nodes, of the bus and of clients.
+/// The CA that signed the certificates of nodes, the bus and clients.
 pub const AUTHORITY: &str = "ca.crt";
 
-/// A file of the folder, where it is there.
+/// Returns the path of a file in the directory, if it exists.
 #[must_use]
 pub fn find(folder: &Path, name: &str) -> Option<PathBuf> {
     let path = folder.join(name);
     path.exists().then_some(path)
 }
 
-/// The certificates by which nodes, and the bus, know each other.
+/// Returns the files for mutual TLS with other nodes and the bus, if all exist.
 #[must_use]
 pub fn certificates(folder: &Path) -> Option<TlsFiles> {
     Some(TlsFiles {

@@ -1,7 +1,7 @@
-//! What clients and nodes may do on the bus: their rights as subjects, for the permissions of a NATS server.
+//! Translates the permissions in `access.toml` into subject permissions for a NATS server.
 //!
-//! Before it: `rules`. After it: the server's configuration. Guarantees: a program hears and says only what its rights
-//! name, and none of what nodes say to each other. Leaves to others: who connects (the NATS server).
+//! A client can publish and subscribe only to the subjects that its permissions cover. Traffic between nodes requires
+//! `node` or `admin`.
 
 use std::collections::BTreeSet;
 
@@ -10,9 +10,9 @@ use transport::{ClusterName, Family, Namespace, Subjects};
 use super::grants::{Grant, Verb};
 use super::rules::Rules;
 
-/// Where programs take answers unless they say otherwise.
+/// The default subjects for replies.
 const INBOXES: &str = "_INBOX.>";
-/// What streams and their consumers are asked by.
+/// The subjects of the JetStream API and its acknowledgements.
 const STREAMS: [&str; 2] = ["$JS.API.>", "$JS.ACK.>"];
 
 /// A user of the NATS server.
@@ -20,16 +20,16 @@ const STREAMS: [&str; 2] = ["$JS.API.>", "$JS.ACK.>"];
 pub struct BusUser {
     /// The client's name in `access.toml`.
     pub name: String,
-    /// Its public NKeys: two, while one replaces the other.
+    /// The user's public NKeys; two during a key rotation.
     pub keys: Vec<String>,
-    /// Subjects that it may publish on.
+    /// The subjects that the user may publish to.
     pub publish: BTreeSet<String>,
-    /// Subjects that it may listen to.
+    /// The subjects that the user may subscribe to.
     pub subscribe: BTreeSet<String>,
 }
 
 impl Rules {
-    /// The users of the bus of a cluster: everyone who has an NKey.
+    /// Returns a NATS user for each client that has an NKey.
     #[must_use]
     pub fn bus_users(&self, cluster: &ClusterName) -> Vec<BusUser> {
         let subjects = Subjects::new(cluster);
@@ -40,7 +40,7 @@ impl Rules {
                 name: client.name.clone(),
                 keys: client.nkeys.clone(),
                 publish: BTreeSet::new(),
-                // Whoever asks needs the answer.
+                // Every client must be able to receive replies.
                 subscribe: BTreeSet::from([INBOXES.to_owned()]),
             };
             for grant in &client.grants {
@@ -51,7 +51,7 @@ impl Rules {
         users.collect()
     }
 
-    /// Subjects of others that workers reach, from all namespaces: any, where no table says which.
+    /// Returns the external subjects that workers of any namespace may use; all subjects if no namespace has a table.
     fn subjects_reached(&self) -> BTreeSet<String> {
         let mut tables = self.all_reached().peekable();
         if tables.peek().is_none() {
@@ -91,7 +91,7 @@ impl BusUser {
                     "*" => None,
                     name => match Namespace::new(name) {
                         Ok(namespace) => Some(namespace),
-                        // No such namespace can exist, so the right covers nothing.
+                        // No such namespace can exist, so the permission covers nothing.
                         Err(_) => return,
                     },
                 };

@@ -1,44 +1,43 @@
-//! Rights: what a call needs, and what a line of `may` grants.
+//! The permissions that routes require and that `may` entries grant.
 //!
-//! Before it: `rules`, and the routes. After it: yes or no. Guarantees: a right for one worker never opens what belongs to
-//! the whole namespace, such as lists and stories of messages.
+//! A permission for one worker never covers namespace-wide resources, such as instance lists and stories.
 
-/// What a call needs. Each route names one.
+/// The permission that a route requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Need {
-    /// Nothing: whether a node works, and what the interface is.
+    /// None: health probes, the OpenAPI document and callbacks.
     Nothing,
-    /// To be known.
+    /// Any authenticated client.
     Name,
-    /// To see nodes and figures.
+    /// Reading cluster status and metrics.
     Status,
-    /// To see workers and what they took.
+    /// Reading instances and their history.
     Read,
-    /// To send messages and start runs.
+    /// Sending messages and starting runs.
     Send,
-    /// To hear what became of a message whose id one knows, as whoever sent it does.
+    /// Reading the outcome of a message by its id, which senders may do too.
     Outcome,
-    /// To pause, restart and end instances, and to deal with dead letters.
+    /// Pausing, restarting and killing instances, and handling dead letters.
     Operate,
-    /// To install and remove programs.
+    /// Deploying and undeploying programs.
     Deploy,
-    /// To change the cluster, and to back it up.
+    /// Changing and backing up the cluster.
     Admin,
 }
 
-/// What a request wants: of a worker, or of a whole namespace.
+/// A permission on a worker, a namespace or the cluster.
 #[derive(Clone, Copy, Debug)]
 pub struct Wanted<'a> {
-    /// What it needs.
+    /// The required permission.
     pub need: Need,
-    /// The namespace of its path.
+    /// The namespace in the request's path.
     pub namespace: &'a str,
-    /// The worker of its path, where it is about one.
+    /// The worker in the request's path, if any.
     pub name: Option<&'a str>,
 }
 
 impl Wanted<'_> {
-    /// Whether it is about a namespace, and not about the cluster.
+    /// Returns whether the request concerns a namespace rather than the cluster.
     #[must_use]
     pub fn is_of_namespace(&self) -> bool {
         matches!(
@@ -66,14 +65,14 @@ impl std::fmt::Display for Wanted<'_> {
     }
 }
 
-/// One line of `may`.
+/// An entry of `may`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Grant {
     Admin,
     Status,
-    /// To be a node of the cluster: nothing over HTTP.
+    /// The bus permissions of a cluster node. Grants nothing over HTTP.
     Node,
-    /// In a namespace (`*`: any), for one worker or all.
+    /// A permission on one or all workers of a namespace (`*` for any namespace).
     In {
         verb: Verb,
         namespace: String,
@@ -81,10 +80,10 @@ pub(super) enum Grant {
     },
 }
 
-/// What is granted in a namespace.
+/// The action that a grant allows in a namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Verb {
-    /// To answer as a service on the bus: nothing over HTTP.
+    /// Serving requests as a service on the bus. Grants nothing over HTTP.
     Serve,
     Read,
     Send,
@@ -93,12 +92,12 @@ pub(super) enum Verb {
 }
 
 impl Grant {
-    /// Reads `admin`, `status`, `read shop/Order`, `deploy shop`, …
+    /// Parses a permission such as `admin`, `read shop/Order` or `deploy shop`.
     pub(super) fn read(text: &str) -> Result<Grant, String> {
         let wrong = || {
             format!(
-                "`{text}` is no right: write \"admin\", \"status\", \"node\", \"read NAMESPACE/WORKER\", \"send …\", \"operate …\", \
-                 \"serve …\" or \"deploy NAMESPACE\""
+                "invalid permission `{text}`; expected \"admin\", \"status\", \"node\", \"read \
+                 NAMESPACE/WORKER\", \"send …\", \"operate …\", \"serve …\" or \"deploy NAMESPACE\""
             )
         };
         let (verb, place) = match text.split_once(' ') {

@@ -1,28 +1,29 @@
-//! Which hosts workers may speak to. Comes after the settings and `access.toml`; asked before every connection. Guarantees:
-//! a host that no pattern matches is refused; a pattern without a port allows the usual port of the scheme
-//! only. Leaves to others: resolving names.
+//! The allowlist of hosts to which workers may send HTTP requests.
+//!
+//! A host that matches no pattern is rejected. A pattern without a port, other than `*`, allows only the scheme's
+//! default port.
 
 use std::net::IpAddr;
 
 use url::Url;
 
-/// A pattern that cannot be one.
+/// An invalid host pattern.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "`{pattern}` is no host: give `api.example.com`, `api.example.com:8443`, `*.example.com` or `*`"
+    "invalid host pattern `{pattern}`; expected `api.example.com`, `api.example.com:8443`, `*.example.com` or `*`"
 )]
 pub struct BadHost {
-    /// As it was given.
+    /// The pattern as written.
     pub pattern: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Host {
-    /// Every host at every port.
+    /// Any host on any port.
     Any,
-    /// This host, in small letters, as a URL writes it.
+    /// Exactly this host, in lower case.
     Exactly(String),
-    /// Hosts that end with this, which begins with a dot.
+    /// Hosts with this suffix, which starts with a dot.
     Below(String),
 }
 
@@ -32,19 +33,19 @@ struct Rule {
     port: Option<u16>,
 }
 
-/// To which addresses a host's name may lead.
+/// The IP addresses to which an allowed host may resolve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Addresses {
-    /// To those of the internet: nobody named this host.
+    /// Public addresses only. Applies to hosts that match only `*`.
     Public,
-    /// Also to private ones, and to this machine: somebody named the host.
+    /// Private and loopback addresses too. Applies to hosts allowed by name.
     Private,
-    /// To any: the address itself was named.
+    /// Any address, including link-local ones. Applies to an explicitly allowed IP address.
     Any,
 }
 
 impl Addresses {
-    /// Whether an address is one of them.
+    /// Returns whether `address` is allowed.
     #[must_use]
     pub fn have(self, address: IpAddr) -> bool {
         match self {
@@ -55,7 +56,7 @@ impl Addresses {
     }
 }
 
-/// Where clouds tell a machine its secrets.
+/// Returns whether an address is link-local, the range of cloud metadata services.
 fn is_link_local(address: IpAddr) -> bool {
     match address.to_canonical() {
         IpAddr::V4(address) => address.is_link_local(),
@@ -76,21 +77,21 @@ fn is_private(address: IpAddr) -> bool {
     }
 }
 
-/// Hosts that are allowed.
+/// A list of allowed hosts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AllowList(Vec<Rule>);
 
 impl AllowList {
-    /// The hosts that patterns name.
+    /// Parses host patterns.
     ///
     /// # Errors
-    /// A pattern that is no host; names it.
+    /// If a pattern is invalid.
     pub fn new<S: AsRef<str>>(patterns: &[S]) -> Result<AllowList, BadHost> {
         let rules = patterns.iter().map(|pattern| rule(pattern.as_ref().trim()));
         Ok(AllowList(rules.collect::<Result<_, _>>()?))
     }
 
-    /// To which addresses the host of a URL may lead; none where the host is not allowed.
+    /// Returns the addresses to which the URL's host may resolve; `None` if the host is not allowed.
     #[must_use]
     pub fn allows(&self, url: &Url) -> Option<Addresses> {
         let host = url.host_str().unwrap_or("");
@@ -133,7 +134,7 @@ fn rule(pattern: &str) -> Result<Rule, BadHost> {
         Some(rest) => (true, rest),
         None => (false, pattern),
     };
-    // A scheme without a usual port, so that `:80` and `:443` are not lost.
+    // Parsing drops the default port, so `:80` is restored below.
     let url = Url::parse(&format!("http://{rest}")).map_err(|_| bad())?;
     let is_bare = url.path() == "/" && url.query().is_none() && url.username().is_empty();
     let host = url.host_str().unwrap_or("");
@@ -155,7 +156,7 @@ fn is_address(host: &str) -> bool {
     host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
 }
 
-/// The host with its port, where that is not the usual one of the scheme.
+/// Returns the host, with the port unless it is the scheme's default.
 pub fn host_and_port(url: &Url) -> String {
     let host = url.host_str().unwrap_or("");
     match url.port() {

@@ -1,8 +1,7 @@
-//! Who may do what over HTTP, as the file `access.toml` in a node's folder of secrets says.
+//! Authentication and authorization, configured by `access.toml` in the node's secrets directory.
 //!
-//! Before it: a request with a token. After it: the handler, or a refusal. Guarantees: what nobody allowed is refused, and
-//! before anything is looked up, so a refusal tells nothing of what exists; a changed file counts within seconds, and one
-//! with a mistake not at all. Leaves to others: encryption, and who connects to the bus.
+//! Access is denied by default. Changes to the file apply within seconds; an invalid file is ignored and the previous
+//! rules stay in effect.
 
 mod bus;
 mod grants;
@@ -30,34 +29,34 @@ pub use namespaces::Reached;
 pub use rules::{Client, Rules};
 pub use under_way::UnderWay;
 
-/// The file in the folder of secrets.
+/// The name of the rules file in the secrets directory.
 pub const FILE: &str = "access.toml";
 
-/// How often the file is looked at.
+/// How often the file is checked for changes.
 const LOOK_EVERY: Duration = Duration::from_secs(2);
 
-/// The rules that hold now.
+/// The current access rules, reloaded when their file changes.
 #[derive(Debug)]
 pub struct Access {
     path: PathBuf,
     rules: watch::Sender<Arc<Rules>>,
     is_refused: AtomicBool,
     issued: jwt::Checker,
-    /// Requests of namespaces that have a limit.
+    /// The in-flight requests of namespaces that have a limit.
     pub under_way: UnderWay,
 }
 
 impl Access {
-    /// Reads the file of a folder, and reads it again whenever it changes.
+    /// Loads the rules from a directory and watches them for changes.
     ///
     /// # Errors
-    /// It is not there, or has a mistake.
+    /// If the file is missing or invalid.
     pub fn open(folder: &Path) -> anyhow::Result<Arc<Access>> {
         let path = folder.join(FILE);
         let text = text_file::read(&path);
         let text = text.with_context(|| {
             format!(
-                "cannot read `{}`: `troupe secrets new {}` makes it",
+                "cannot read `{}`; create it with `troupe secrets new {}`",
                 path.display(),
                 folder.display()
             )
@@ -74,25 +73,25 @@ impl Access {
         Ok(access)
     }
 
-    /// The rules that hold now.
+    /// Returns the current rules.
     #[must_use]
     pub fn rules(&self) -> Arc<Rules> {
         Arc::clone(&self.rules.borrow())
     }
 
-    /// Notifies of each later change of the rules.
+    /// Subscribes to changes of the rules.
     #[must_use]
     pub fn watch(&self) -> watch::Receiver<Arc<Rules>> {
         self.rules.subscribe()
     }
 
-    /// Whether the file has a mistake, so that the old rules hold.
+    /// Returns whether the last reload failed, so that the previous rules are still in effect.
     #[must_use]
     pub fn is_refused(&self) -> bool {
         self.is_refused.load(Ordering::Relaxed)
     }
 
-    /// Who a token belongs to: one of this cluster, or one that somebody else issued.
+    /// Returns the client that a Troupe token or an external JWT identifies.
     pub async fn who(&self, rules: &Rules, token: &str) -> Option<Client> {
         if let Some(client) = rules.who(token) {
             return Some(client.clone());
@@ -105,7 +104,7 @@ impl Access {
         rules.whose(&said).cloned()
     }
 
-    /// The text of a secret that scripts may name: the file of that name in the folder.
+    /// Returns the value of a script secret, read from the file of that name in the secrets directory.
     #[must_use]
     pub fn secret(&self, name: &str) -> Option<String> {
         let text = text_file::read(&self.path.with_file_name(name));
@@ -121,17 +120,17 @@ impl Access {
         self.is_refused.store(read.is_err(), Ordering::Relaxed);
         match read {
             Ok(rules) => {
-                tracing::info!(%path, clients = rules.clients.len(), "access rules have changed");
+                tracing::info!(%path, clients = rules.clients.len(), "access rules reloaded");
                 self.rules.send_replace(Arc::new(rules));
             }
             Err(error) => {
-                tracing::error!(%path, "access rules are not taken, and the old ones hold: {error:#}");
+                tracing::error!(%path, "cannot load the access rules; keeping the previous ones: {error:#}");
             }
         }
     }
 }
 
-/// Takes the file again whenever its text is another.
+/// Reloads the file whenever it changes.
 async fn look(access: Weak<Access>, text: String) {
     let mut known = Ok(text);
     loop {
@@ -139,7 +138,8 @@ async fn look(access: Weak<Access>, text: String) {
         let Some(access) = access.upgrade() else {
             return;
         };
-        // An unreadable file is reported like an invalid one: it may hold a revocation that is not in force.
+        // An unreadable file is reported like an invalid one, because it may contain a revocation that is not in
+        // effect.
         let text = text_file::read(&access.path).map_err(|error| error.to_string());
         if text != known {
             access.replace(&text);

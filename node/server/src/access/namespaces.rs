@@ -1,8 +1,7 @@
-//! What workers of a namespace reach outside, and how much it may ask of a node: the tables `[namespace.NAME]` of
-//! `access.toml`.
+//! The `[namespace.NAME]` tables of `access.toml`: the hosts, subjects and secrets that a namespace's workers may use,
+//! and its request limit.
 //!
-//! Before it: the file. After it: the services `Http` and `Bus`, subscriptions, and the gate of HTTP. Guarantees: where any
-//! namespace has a table, the others reach nothing. Leaves to others: the texts of secrets, which stand in files of their own.
+//! If any namespace has a table, namespaces without one have no external access.
 
 use std::collections::BTreeMap;
 
@@ -13,10 +12,10 @@ use transport::{Namespace, Pattern, Subject};
 use super::hosts::AllowList;
 use super::one_or_more::OneOrMore;
 
-/// What stands before the name of a stream.
+/// The prefix of a JetStream stream in `bus`.
 const STREAM: &str = "jetstream:";
 
-/// A table as it is written.
+/// The TOML form of a table.
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct Table {
@@ -26,23 +25,23 @@ pub(super) struct Table {
     requests: Option<u32>,
 }
 
-/// What workers of a namespace reach, and how much of a node it may take.
+/// The external access and request limit of a namespace.
 #[derive(Clone, Debug, Default)]
 pub struct Reached {
-    /// Hosts of HTTP.
+    /// The allowed HTTP hosts.
     pub http: AllowList,
-    /// Subjects of the bus, to publish on and to listen to.
+    /// The subjects that workers may publish and subscribe to.
     pub subjects: Vec<Pattern>,
-    /// Streams of the bus.
+    /// The allowed JetStream streams.
     streams: Vec<String>,
-    /// Secrets, each with the hosts that it may be sent to.
+    /// The allowed secrets, each with the hosts to which it may be sent.
     pub secrets: BTreeMap<String, AllowList>,
-    /// Requests of clients that may be under way at a time, on each node.
+    /// The maximum number of concurrent client requests per node.
     pub requests: Option<u32>,
 }
 
 impl Table {
-    /// Checks a table.
+    /// Validates the table.
     pub(super) fn read(self, namespace: &str) -> anyhow::Result<Reached> {
         let place = || format!("[namespace.{namespace}]");
         Namespace::new(namespace).with_context(place)?;
@@ -52,7 +51,7 @@ impl Table {
             let first = subject.split('.').next().unwrap_or("");
             ensure!(
                 first != "troupe" && first != "_INBOX" && !first.starts_with('$'),
-                "`{subject}` is not for workers"
+                "subject `{subject}` is reserved and cannot be used by workers"
             );
             Pattern::new(subject).with_context(|| format!("`{subject}`"))
         });
@@ -60,7 +59,7 @@ impl Table {
             let plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
             ensure!(
                 !name.is_empty() && name.bytes().all(plain),
-                "`{name}`: a secret's name has letters, digits, `-` and `_`"
+                "invalid secret name `{name}`; use only letters, digits, `-` and `_`"
             );
             let hosts = AllowList::new(&Vec::from(hosts))?;
             Ok((name, hosts))
@@ -81,13 +80,13 @@ impl Table {
 }
 
 impl Reached {
-    /// Whether workers may publish on a subject.
+    /// Returns whether workers may publish to a subject.
     #[must_use]
     pub fn publishes(&self, subject: &Subject) -> bool {
         self.subjects.iter().any(|pattern| pattern.matches(subject))
     }
 
-    /// Whether workers may listen to a pattern: one of the table that is as wide, or wider.
+    /// Returns whether workers may subscribe to a pattern, which an allowed pattern must fully cover.
     #[must_use]
     pub fn hears(&self, wanted: &str) -> bool {
         self.subjects
@@ -95,14 +94,14 @@ impl Reached {
             .any(|pattern| covers(pattern.as_str(), wanted))
     }
 
-    /// Whether workers may take a stream.
+    /// Returns whether workers may consume a stream.
     #[must_use]
     pub fn takes(&self, stream: &str) -> bool {
         self.streams.iter().any(|known| known == stream)
     }
 }
 
-/// Whether each subject of `wanted` is one of `allowed`.
+/// Returns whether every subject that matches `wanted` also matches `allowed`.
 fn covers(allowed: &str, wanted: &str) -> bool {
     let (mut allowed, mut wanted) = (allowed.split('.'), wanted.split('.'));
     loop {

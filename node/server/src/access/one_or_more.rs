@@ -1,8 +1,7 @@
-//! One text or several in a file, as people write them.
+//! A TOML value that is either a string or an array of strings.
 
 use serde::Deserialize;
 
-/// One text, or several.
 #[derive(Deserialize)]
 #[serde(untagged)]
 pub(super) enum OneOrMore {

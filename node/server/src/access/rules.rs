@@ -1,7 +1,6 @@
-//! The file `access.toml`: clients, the hashes of their tokens, and what each may do.
+//! Parses `access.toml`: clients, their credentials and their permissions.
 //!
-//! Before it: the file's text. After it: who a token belongs to. Guarantees: an unknown word in the file is a mistake that
-//! names its line, never a rule that is left out.
+//! An unknown key is an error, so a typo never silently drops a rule.
 
 use std::collections::BTreeMap;
 
@@ -15,32 +14,32 @@ use super::namespaces::{Reached, Table};
 use super::one_or_more::OneOrMore;
 use super::tokens::{self, Hash};
 
-/// All rules.
+/// The contents of `access.toml`.
 #[derive(Clone, Debug, Default)]
 pub struct Rules {
-    /// Who is known.
+    /// The known clients.
     pub clients: Vec<Client>,
-    /// What workers reach, by namespace; none where the node's settings say it.
+    /// The policy of each namespace. If empty, the node's settings apply.
     namespaces: BTreeMap<String, Reached>,
-    /// What those without a table reach.
+    /// The empty policy, for namespaces without a table.
     nothing: Reached,
-    /// Who issues tokens that count here.
+    /// The trusted JWT issuers.
     pub issuers: Vec<Issuer>,
 }
 
-/// Who is known, and what they may do.
+/// A client with its credentials and permissions.
 #[derive(Clone, Debug)]
 pub struct Client {
-    /// Their name in the file.
+    /// The client's name.
     pub name: String,
-    /// What they may do, as the file says it.
+    /// The permissions, as written in the file.
     pub may: Vec<String>,
     tokens: Vec<Hash>,
-    /// Public keys by which the bus knows them.
+    /// The public NKeys that identify the client on the bus.
     pub(super) nkeys: Vec<String>,
-    /// Names of certificates by which they are known.
+    /// The certificate names that identify the client.
     certificates: Vec<String>,
-    /// Whose tokens of other issuers are theirs: the issuer, and what the token has to say.
+    /// The issuer URL and the claims that identify the client in a JWT.
     jwt: Option<(String, Claims)>,
     pub(super) grants: Vec<Grant>,
 }
@@ -70,10 +69,10 @@ struct Entry {
 }
 
 impl Rules {
-    /// Reads the text of the file.
+    /// Parses the contents of the file.
     ///
     /// # Errors
-    /// It has a mistake; the error names the place.
+    /// If it is invalid. The error names the location.
     pub fn read(text: &str) -> anyhow::Result<Rules> {
         let file: File = toml::from_str(text)?;
         let issuers = &file.issuer;
@@ -96,7 +95,7 @@ impl Rules {
         })
     }
 
-    /// Who shows a certificate with these names.
+    /// Returns the client that a certificate with these names identifies.
     #[must_use]
     pub fn certified(&self, names: &[String]) -> Option<&Client> {
         let is_theirs = |client: &&Client| {
@@ -106,7 +105,7 @@ impl Rules {
         self.clients.iter().find(is_theirs)
     }
 
-    /// Whom a token of another issuer names.
+    /// Returns the client that a validated JWT identifies.
     #[must_use]
     pub fn whose(&self, said: &Claims) -> Option<&Client> {
         let issuer = said.get("iss").and_then(|issuer| issuer.as_str());
@@ -116,19 +115,19 @@ impl Rules {
         })
     }
 
-    /// What workers of a namespace reach. None where no namespace has a table: then the node's settings say it.
+    /// Returns the policy of a namespace; `None` if no namespace has a table, in which case the node's settings apply.
     #[must_use]
     pub fn reached(&self, namespace: &str) -> Option<&Reached> {
         let own = self.namespaces.get(namespace);
         own.or_else(|| (!self.namespaces.is_empty()).then_some(&self.nothing))
     }
 
-    /// What workers of all namespaces reach together.
+    /// Returns the policies of all namespaces that have a table.
     pub(super) fn all_reached(&self) -> impl Iterator<Item = &Reached> {
         self.namespaces.values()
     }
 
-    /// Who a token belongs to.
+    /// Returns the client that a token identifies.
     #[must_use]
     pub fn who(&self, token: &str) -> Option<&Client> {
         let hash = tokens::hash(token);
@@ -149,7 +148,7 @@ fn client(
         let is_one = key.starts_with('U') && KeyPair::from_public_key(key).is_ok();
         ensure!(
             is_one,
-            "{}: `{key}` is no public key of a user; `troupe secrets key` makes one",
+            "{}: `{key}` is not a public user NKey; generate one with `troupe secrets key`",
             place()
         );
     }
@@ -173,7 +172,7 @@ fn client(
     })
 }
 
-/// The address of the issuer that an entry names, and the claims beside it.
+/// Splits a `jwt` entry into its issuer's URL and the required claims.
 fn issued(
     mut claims: Claims,
     issuers: &BTreeMap<String, Issuer>,
@@ -182,16 +181,16 @@ fn issued(
     let name = name.as_ref().and_then(|name| name.as_str());
     let name = name.context("`jwt` needs `issuer`, the name of an `[issuer.…]`")?;
     let issuer = issuers.get(name);
-    let issuer = issuer.with_context(|| format!("there is no [issuer.{name}]"))?;
+    let issuer = issuer.with_context(|| format!("[issuer.{name}] is not defined"))?;
     ensure!(
         !claims.is_empty(),
-        "`jwt` needs a claim such as `sub`: else all tokens of {name} would count"
+        "`jwt` needs a claim such as `sub`; otherwise every token from {name} would be accepted"
     );
     Ok((issuer.url.clone(), claims))
 }
 
 impl Client {
-    /// Whether they may do it.
+    /// Returns whether the client has a permission.
     #[must_use]
     pub fn may(&self, wanted: &Wanted<'_>) -> bool {
         self.grants.iter().any(|grant| grant.allows(wanted))

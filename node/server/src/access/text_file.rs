@@ -5,10 +5,10 @@
 use std::io;
 use std::path::Path;
 
-/// The text of a file.
+/// Reads a text file.
 ///
 /// # Errors
-/// The file cannot be read, or is neither UTF-8 nor UTF-16 with a byte-order mark.
+/// If the file cannot be read, or is neither UTF-8 nor UTF-16 with a byte-order mark.
 pub fn read(path: &Path) -> io::Result<String> {
     let bytes = std::fs::read(path)?;
     let text = vm::data::decode_text(&bytes);
@@ -16,10 +16,10 @@ pub fn read(path: &Path) -> io::Result<String> {
     Ok(text.into_owned())
 }
 
-/// The bytes of a PEM file, without a byte-order mark. Comments between its sections may be in any encoding.
+/// Reads a PEM file and removes byte-order marks. Comments between its sections may be in any encoding.
 ///
 /// # Errors
-/// The file cannot be read.
+/// If the file cannot be read.
 pub fn read_pem(path: &Path) -> io::Result<Vec<u8>> {
     let bytes = std::fs::read(path)?;
     // A bundle that was joined from several files has a mark before each section, which would hide that section.

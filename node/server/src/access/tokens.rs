@@ -1,20 +1,20 @@
-//! Tokens of clients: made once, and kept as hashes only.
+//! Generates and hashes client tokens. Only the hashes are stored.
 //!
-//! Before it: the kernel's random numbers. After it: a client's file, and `access.toml`. Guarantees: a token has 256 random
-//! bits, so that a plain hash is enough, and a prefix by which scanners find leaked ones.
+//! A token has 256 random bits, so an unsalted hash is sufficient. Its fixed prefix lets secret scanners find leaked
+//! tokens.
 
 use anyhow::{anyhow, ensure};
 use cluster_raft::ports::{Entropy, SystemEntropy};
 
-/// What every token begins with.
+/// The prefix of a token.
 const PREFIX: &str = "troupe_";
-/// What every hash begins with in the file.
+/// The prefix of a hash in `access.toml`.
 const HASHED: &str = "blake3:";
 
-/// The hash of a token. Comparing two takes the same time wherever they differ.
+/// The hash of a token. Comparison takes constant time.
 pub type Hash = blake3::Hash;
 
-/// A new token.
+/// Generates a token.
 #[must_use]
 pub fn new() -> String {
     let mut bytes = [0; 32];
@@ -23,30 +23,30 @@ pub fn new() -> String {
     format!("{PREFIX}{hex}")
 }
 
-/// What is kept of a token.
+/// Hashes a token, ignoring surrounding whitespace.
 #[must_use]
 pub fn hash(token: &str) -> Hash {
     blake3::hash(token.trim().as_bytes())
 }
 
-/// A hash as the file has it.
+/// Formats a hash for `access.toml`.
 #[must_use]
 pub fn shown(hash: &Hash) -> String {
     format!("{HASHED}{hash}")
 }
 
-/// Reads a hash of the file.
+/// Parses a hash from `access.toml`.
 ///
 /// # Errors
-/// It is none.
+/// If the prefix or the digits are invalid.
 pub fn read_hash(text: &str) -> anyhow::Result<Hash> {
     let hex = text.strip_prefix(HASHED);
     ensure!(
         hex.is_some(),
-        "a token stands here as a hash, `{HASHED}…`; `troupe secrets token` makes one"
+        "expected a token hash (`{HASHED}…`), not a token; generate one with `troupe secrets token`"
     );
     Hash::from_hex(hex.unwrap_or_default())
-        .map_err(|error| anyhow!("a hash has 64 hexadecimal digits: {error}"))
+        .map_err(|error| anyhow!("invalid token hash; expected 64 hexadecimal digits: {error}"))
 }
 
 #[cfg(test)]

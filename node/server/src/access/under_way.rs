@@ -1,21 +1,20 @@
-//! Counts the requests of each namespace that has a limit. The gate of HTTP comes before it. Guarantees: a request that ends
-//! in any way is counted no more.
+//! Counts the in-flight requests of each namespace that has a limit.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// Requests under way, by namespace.
+/// The number of in-flight requests by namespace.
 #[derive(Debug, Default)]
 pub struct UnderWay(Mutex<BTreeMap<String, u32>>);
 
-/// One of them, until it is dropped.
+/// Counts one request until it is dropped.
 pub struct Counted<'a> {
     all: &'a UnderWay,
     namespace: String,
 }
 
 impl UnderWay {
-    /// Counts one more; none where there are `most` already.
+    /// Counts a request; returns `None` if the namespace already has `max` in flight.
     pub fn begin(&self, namespace: &str, most: u32) -> Option<Counted<'_>> {
         let mut counts = self.lock();
         let count = counts.entry(namespace.to_owned()).or_default();

@@ -1,6 +1,6 @@
-//! Settings of a node: a TOML file, `TROUPE_…` variables and flags, the later winning. Read once by the
-//! command line; everything after it gets a finished `Config`. What bears on what a script does, the limits of
-//! turns, takes effect through the log of each shard.
+//! Node settings. Flags override `TROUPE_…` variables, which override the TOML file.
+//!
+//! Turn limits affect script results, so they take effect through each shard's log.
 
 mod typed;
 
@@ -17,91 +17,91 @@ use crate::secrets;
 use crate::telemetry::LogFormat;
 pub use typed::in_home;
 
-/// Largest message of a client that can be allowed, KiB: what the limits of shards allow.
+/// The upper bound of `message_kib_max`, which equals the shards' limit.
 pub const MESSAGE_KIB_MAX: u64 = 8 << 10;
 
-/// The bus of a single node.
+/// The value of `bus` for a single node without NATS.
 pub const EMBEDDED: &str = "embedded";
 
-/// All settings of a node, with their defaults.
+/// The settings of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
     /// The cluster's name: letters, digits, `-` and `_`.
     pub cluster: String,
-    /// This node's name, for people.
+    /// The node's display name. Default: the host name.
     pub name: String,
     /// `nats://HOST:PORT`, or `embedded` for a single node.
     pub bus: String,
-    /// Where direct connections of other nodes are taken; only the bus is used without.
+    /// The listen address for direct connections between nodes. If unset, all traffic uses the bus.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub direct: Option<String>,
-    /// What other nodes connect to; without, the address of `direct`, or `name` where that is every address.
+    /// The address that other nodes connect to. Default: `direct`, or `name` if `direct` is a wildcard address.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub direct_advertise: Option<String>,
     /// This node's certificate for direct connections, in PEM.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub direct_certificate: Option<PathBuf>,
-    /// Its key.
+    /// The private key of `direct_certificate`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub direct_key: Option<PathBuf>,
-    /// The authority that signed the certificates of all nodes.
+    /// The CA that signed the certificates of all nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub direct_authority: Option<PathBuf>,
-    /// Where data is kept.
+    /// The data directory.
     pub data: PathBuf,
-    /// Where HTTP is served.
+    /// The listen address of the HTTP API.
     pub http: String,
-    /// Names by which clients reach it, beside addresses and names of private networks. Where there are none, a node
-    /// that serves more than its own machine takes any.
+    /// The allowed `Host` names, in addition to IP addresses and private names. If empty, a node on a non-loopback
+    /// address accepts any.
     pub http_hosts: Vec<String>,
-    /// Where servers outside reach the cluster, such as `https://troupe.example.com`; without, the address of `http`.
+    /// The URL at which external servers reach the cluster, such as `https://troupe.example.com`. Default: derived from
+    /// `http`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub public_url: Option<String>,
-    /// The folder with `access.toml`, which says who may do what; without, whoever reaches the node may do everything.
+    /// The secrets directory, which contains `access.toml`. If unset, the node is unsecured.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub secrets: Option<PathBuf>,
-    /// Whether a node without such rules may serve more than its own machine.
+    /// Whether an unsecured node may listen on a non-loopback address.
     pub open: bool,
-    /// How many nodes a new cluster waits for before it begins.
+    /// The number of nodes that a new cluster waits for before it forms.
     pub expect: u32,
-    /// How many shards a new cluster gets.
+    /// The number of shards in a new cluster.
     pub shards: u32,
-    /// The longest that a message between two nodes takes there and back, milliseconds. Nodes may differ in it.
+    /// The maximum round-trip time between two nodes, in milliseconds. Nodes may use different values.
     pub round_trip_ms: u64,
-    /// Where traces go; nowhere without.
+    /// The OTLP endpoint for traces. If unset, traces are not exported.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub otlp: Option<String>,
-    /// How logs are written.
+    /// The log format.
     pub log_format: LogFormat,
-    /// Memory for blocks read from the state store, MiB.
+    /// The size of the state store's block cache, in MiB.
     pub store_cache_mib: u64,
-    /// Memory for workers that stay decoded, over all shards of the node, MiB. The others are read from
-    /// disk when a message comes.
+    /// The memory for decoded instances across all shards of the node, in MiB. Others are loaded from disk on demand.
     pub worker_memory_mib: u64,
-    /// History that the shards of the node keep together, MiB; beyond it the oldest goes before its time.
-    /// 0: all that `retention` leaves.
+    /// The total history retained on the node, in MiB. Above it, the oldest steps are pruned early. 0 leaves pruning to
+    /// `retention`.
     pub history_mib: u64,
-    /// Hosts that workers may send HTTP requests to: `api.example.com`, `api.example.com:8443`,
-    /// `*.example.com`, or `*` for all. None where nothing is said.
+    /// The hosts that workers may send HTTP requests to: `api.example.com`, `api.example.com:8443`, `*.example.com`, or
+    /// `*` for all. Default: none.
     pub http_allow: Vec<String>,
-    /// Free space below which new work is refused, MiB.
+    /// The free disk space below which new work is rejected, in MiB.
     pub disk_reserve_mib: u64,
-    /// Changes of state that the disk does not have yet beyond which clients are told to come back, MiB.
+    /// The size of unflushed state changes above which clients must retry later, in MiB.
     pub unflushed_mib: u64,
-    /// Largest message that clients may send through this node, KiB. What the cluster takes, 8 MiB, at most.
+    /// The maximum size of a client message, in KiB; at most 8 MiB.
     pub message_kib_max: u64,
-    /// Requests of clients under way at a time.
+    /// The maximum number of in-flight client requests.
     pub requests_max: u32,
-    /// Requests that wait for one of those places; further ones are refused at once.
+    /// The maximum number of queued client requests. Further ones are rejected immediately.
     pub requests_waiting_max: u32,
-    /// What this node sends of snapshots in a second, over all of them, MiB.
+    /// The total bandwidth for sending snapshots, in MiB per second.
     pub snapshot_mib_per_second: u64,
-    /// What turns of scripts may use, where it is not the default: `turn_sends = 20000` and so on, as errors name it.
-    /// The node that leads a shard has it follow these limits, so give all nodes the same.
+    /// Overrides of the turn limits, such as `turn_sends = 20000`. Each shard adopts the limits of its leader, so use
+    /// the same values on all nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limits: Option<BTreeMap<String, u64>>,
-    /// Whether this start goes on alone as the system group; never in a file.
+    /// Whether to recover the system group from this node at startup. Cannot be set in a file.
     #[serde(skip)]
     pub recover_system: bool,
 }
@@ -145,10 +145,10 @@ impl Default for Config {
 }
 
 impl Config {
-    /// The settings in a TOML file, as they are written.
+    /// Reads settings from a TOML file without validating their values.
     ///
     /// # Errors
-    /// The file cannot be read or has an unknown setting; the error names it.
+    /// If the file cannot be read or contains an unknown setting.
     pub fn read(path: &Path) -> anyhow::Result<Config> {
         let cannot = || format!("cannot read settings from `{}`", path.display());
         let bytes = std::fs::read(in_home(path)?).with_context(cannot)?;
@@ -156,33 +156,37 @@ impl Config {
         toml::from_str(&text).with_context(|| format!("in `{}`", path.display()))
     }
 
-    /// Refuses values that cannot work.
+    /// Validates the settings.
     ///
     /// # Errors
-    /// Names the setting, its value and what it may be.
+    /// If a value is invalid. The error names the setting and the allowed values.
     pub fn check(&self) -> anyhow::Result<()> {
         let (name, bus, expect, shards) = (&self.cluster, &self.bus, self.expect, self.shards);
         let plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
         if name.is_empty() || name.len() > 64 || !name.bytes().all(plain) {
-            bail!("cluster = `{name}`: a cluster's name is 1 to 64 of A-Z a-z 0-9 - _");
+            bail!("cluster = `{name}`: expected 1 to 64 characters from A-Z a-z 0-9 - _");
         }
         if bus != EMBEDDED && !bus.starts_with("nats://") && !bus.starts_with("tls://") {
             let bus = transport_nats::shown(bus);
-            bail!("bus = `{bus}`: the bus is nats://HOST:PORT, tls://HOST:PORT or embedded");
+            bail!("bus = `{bus}`: expected nats://HOST:PORT, tls://HOST:PORT or embedded");
         }
         if let Some(url) = &self.public_url
             && !(url.starts_with("http://") || url.starts_with("https://"))
         {
-            bail!("public_url = `{url}`: write the scheme too, such as https://troupe.example.com");
+            bail!(
+                "public_url = `{url}`: the scheme is missing; expected a URL such as https://troupe.example.com"
+            );
         }
         if bus == EMBEDDED && expect > 1 {
-            bail!("expect = {expect}: the embedded bus is for one node; give --bus nats://…");
+            bail!(
+                "expect = {expect}: the embedded bus supports only one node; pass --bus nats://…"
+            );
         }
         if !matches!(expect, 1 | 3 | 5) {
-            bail!("expect = {expect}: a cluster begins with 1, 3 or 5 nodes; more join later");
+            bail!("expect = {expect}: a cluster starts with 1, 3 or 5 nodes; more can join later");
         }
         if !(1..=4096).contains(&shards) {
-            bail!("shards = {shards}: a cluster has 1 to 4096 shards");
+            bail!("shards = {shards}: expected 1 to 4096");
         }
         let counts = [
             ("unflushed_mib", self.unflushed_mib),
@@ -190,31 +194,31 @@ impl Config {
             ("snapshot_mib_per_second", self.snapshot_mib_per_second),
         ];
         if let Some((name, _)) = counts.into_iter().find(|(_, value)| *value == 0) {
-            bail!("{name} = 0: with none of it the node could do nothing; give at least 1");
+            bail!("{name} = 0: expected at least 1");
         }
         self.turn_limits()?;
         let round_trip_ms = self.round_trip_ms;
         if !(ROUND_TRIP_MS..=ROUND_TRIP_MS_MAX).contains(&round_trip_ms) {
             bail!(
-                "round_trip_ms = {round_trip_ms}: {ROUND_TRIP_MS} to {ROUND_TRIP_MS_MAX}; nodes that are further from each \
-                 other do not make one cluster"
+                "round_trip_ms = {round_trip_ms}: expected {ROUND_TRIP_MS} to {ROUND_TRIP_MS_MAX}; nodes that are \
+                 further apart cannot form a cluster"
             );
         }
         let largest = self.message_kib_max;
         if !(1..=MESSAGE_KIB_MAX).contains(&largest) {
             bail!(
-                "message_kib_max = {largest}: 1 to {MESSAGE_KIB_MAX}; entries, payloads and stores are made for messages \
-                 of 8 MiB, whatever the bus takes in one"
+                "message_kib_max = {largest}: expected 1 to {MESSAGE_KIB_MAX}; messages are limited to 8 MiB \
+                 regardless of the bus's maximum payload"
             );
         }
         AllowList::new(&self.http_allow).context("http_allow")?;
         self.check_direct()
     }
 
-    /// What turns may use; none where nothing is said of it.
+    /// Returns the configured turn limits, if any.
     ///
     /// # Errors
-    /// There is no such limit, or it cannot be that much.
+    /// If a limit is unknown or out of range.
     pub fn turn_limits(&self) -> anyhow::Result<Option<vm::Limits>> {
         let Some(limits) = &self.limits else {
             return Ok(None);
@@ -232,23 +236,22 @@ impl Config {
         let given = files.iter().filter(|file| file.is_some()).count();
         let Some(direct) = &self.direct else {
             if given > 0 || self.direct_advertise.is_some() {
-                bail!("direct_… without direct: say where to take connections, --direct HOST:PORT");
+                bail!("the direct_… settings require `direct`; pass --direct HOST:PORT");
             }
             return Ok(());
         };
         if self.bus == EMBEDDED {
-            bail!("direct = `{direct}`: the embedded bus is for one node; give --bus nats://…");
+            bail!(
+                "direct = `{direct}`: the embedded bus supports only one node; pass --bus nats://…"
+            );
         }
         if !matches!(given, 0 | 3) {
-            bail!(
-                "direct connections need the certificate, its key and the authority, or none of \
-                 the three: direct_certificate, direct_key, direct_authority"
-            );
+            bail!("set all or none of direct_certificate, direct_key and direct_authority");
         }
         Ok(())
     }
 
-    /// Where direct connections of other nodes are taken, where they are.
+    /// Returns the options for direct connections, if they are enabled.
     #[must_use]
     pub fn direct_options(&self) -> Option<DirectOptions> {
         let files = (
@@ -257,7 +260,7 @@ impl Config {
             &self.direct_authority,
         );
         let listen = self.direct.clone()?;
-        // The name of this machine, where it listens on all of its addresses.
+        // A wildcard address cannot be advertised, so use the node's name.
         let everywhere = listen.starts_with("0.0.0.0:") || listen.starts_with("[::]:");
         let name = everywhere.then(|| self.name.clone());
         Some(DirectOptions {

@@ -1,6 +1,4 @@
-//! Settings as people type them: with blanks around them, and with `~` for the home folder, which a shell does not
-//! replace in a file, in quotes or behind `=`. Comes before the checks of `Config`. Leaves to others: what a setting may
-//! be.
+//! Normalizes settings: trims whitespace and expands `~`, which a shell leaves as is in files, in quotes and after `=`.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -10,10 +8,10 @@ use anyhow::Context;
 use super::Config;
 
 impl Config {
-    /// The settings as they are meant, checked.
+    /// Normalizes and validates the settings.
     ///
     /// # Errors
-    /// A value cannot work; the error names the setting and what it may be.
+    /// If a value is invalid. The error names the setting and the allowed values.
     pub fn as_meant(mut self) -> anyhow::Result<Config> {
         if let Some(url) = &mut self.public_url {
             *url = url.trim().trim_end_matches('/').to_owned();
@@ -42,10 +40,10 @@ impl Config {
     }
 }
 
-/// The path with the home folder for a `~` that it begins with.
+/// Expands a leading `~` to the home directory.
 ///
 /// # Errors
-/// There is no home folder, or another user's is meant.
+/// If `HOME` is not set or the path has the form `~user`.
 pub fn in_home(path: &Path) -> anyhow::Result<PathBuf> {
     of_home(path, std::env::var_os("HOME"))
 }
@@ -54,8 +52,9 @@ fn of_home(path: &Path, home: Option<OsString>) -> anyhow::Result<PathBuf> {
     let shown = path.display();
     if let Ok(rest) = path.strip_prefix("~") {
         let home = home.filter(|home| !home.is_empty());
-        let home =
-            home.with_context(|| format!("`{shown}`: HOME is not set; write the whole path"))?;
+        let home = home.with_context(|| {
+            format!("cannot expand `{shown}`: HOME is not set; use an absolute path")
+        })?;
         return Ok(match rest.as_os_str().is_empty() {
             true => PathBuf::from(home),
             false => Path::new(&home).join(rest),
@@ -63,7 +62,8 @@ fn of_home(path: &Path, home: Option<OsString>) -> anyhow::Result<PathBuf> {
     }
     anyhow::ensure!(
         !path.as_os_str().as_encoded_bytes().starts_with(b"~"),
-        "`{shown}`: only `~/` is known; write the whole path, or `./{shown}` for a folder of that name"
+        "cannot expand `{shown}`: only `~/` is supported; use an absolute path, or `./{shown}` for a directory of \
+         that name"
     );
     Ok(path.to_owned())
 }
@@ -85,7 +85,7 @@ mod tests {
             assert_eq!(read(path), Path::new(meant));
         }
         let refused = |path: &str, home| of_home(Path::new(path), home).unwrap_err().to_string();
-        assert!(refused("~bob/data", Some("/people/ann".into())).contains("write the whole path"));
+        assert!(refused("~bob/data", Some("/people/ann".into())).contains("use an absolute path"));
         assert!(refused("~/data", None).contains("HOME is not set"));
     }
 

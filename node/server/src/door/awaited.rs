@@ -119,10 +119,7 @@ fn of_run(view: InstanceView) -> Awaited {
         InstanceStatus::Running => Awaited::Nothing,
         InstanceStatus::Completed => match view.result.filter(says) {
             Some(result) => Awaited::Completed(Some(result)),
-            None => silent(
-                view.status,
-                "the run ended without a `reply` or a result",
-            ),
+            None => silent(view.status, "the run ended without a `reply` or a result"),
         },
         status => Awaited::Ended(status, view.error),
     }

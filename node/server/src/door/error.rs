@@ -80,9 +80,7 @@ pub enum DoorError {
     #[error("{}", .0.message)]
     Refused(Refusal),
     /// The node has not joined a running cluster yet.
-    #[error(
-        "this node is not ready: the cluster has not formed, or the node has not joined it"
-    )]
+    #[error("this node is not ready: the cluster has not formed, or the node has not joined it")]
     NotReady,
     /// The node is starting. Holds what it is waiting for.
     #[error("this node is not ready: {0}")]
@@ -246,14 +244,15 @@ impl DoorError {
     }
 }
 
-const UNKNOWN_WORKER_HINT: &str =
-    "deploy a worker with `troupe deploy FILE`; list the deployed workers with `troupe list --deployed`";
+const UNKNOWN_WORKER_HINT: &str = "deploy a worker with `troupe deploy FILE`; list the deployed workers with `troupe list --deployed`";
 
 /// Returns the hint for a shard's rejection code.
 fn refused_hint(code: &str) -> Option<&'static str> {
     Some(match code {
         codes::UNKNOWN_WORKER => UNKNOWN_WORKER_HINT,
-        codes::BACKUP_FAILED => "try again; `troupe cluster status` shows which shards have no leader",
+        codes::BACKUP_FAILED => {
+            "try again; `troupe cluster status` shows which shards have no leader"
+        }
         codes::BACKUP_GONE => "start a new backup by omitting `cut` and `from`",
         codes::RUNNING => "send it a message with `troupe send`, or stop it with `troupe kill`",
         codes::KEY_FAILED => {

@@ -213,7 +213,10 @@ mod tests {
             "[2,3,17,7,false]"
         );
         assert!(see("s => s.owner.name").unwrap_err().contains("undefined"));
-        assert!(see("s => { while (true) {} }").is_err(), "the instruction limit applies");
+        assert!(
+            see("s => { while (true) {} }").is_err(),
+            "the instruction limit applies"
+        );
     }
 
     #[test]

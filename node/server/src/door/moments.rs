@@ -58,7 +58,9 @@ impl Door {
                     MessageFate::Applied { step, .. } if known.record.to == *address => Some(step),
                     _ => None,
                 });
-                step.ok_or_else(|| DoorError::NotFound(format!("{address} did not process message {id}")))
+                step.ok_or_else(|| {
+                    DoorError::NotFound(format!("{address} did not process message {id}"))
+                })
             }
         }
     }
@@ -100,7 +102,12 @@ mod tests {
         let id = "8b1000000001a302469f12212d7bad45";
         assert_eq!(read(id), Ok(Moment::Message(id.parse().unwrap())));
         for wrong in ["", "-", "@", "soon", "1.5"] {
-            assert!(read(wrong).unwrap_err().contains("invalid point in history"), "{wrong}");
+            assert!(
+                read(wrong)
+                    .unwrap_err()
+                    .contains("invalid point in history"),
+                "{wrong}"
+            );
         }
     }
 }

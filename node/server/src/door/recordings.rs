@@ -283,9 +283,9 @@ impl Door {
         let bytes = self.installed(shard, id).await?;
         let decoded = bytes.map(|bytes| script::decode(&bytes));
         let missing = || Err("it is no longer retained".to_owned());
-        let program = decoded.unwrap_or_else(missing).map_err(|why| {
-            DoorError::NotFound(format!("cannot replay program {id}: {why}"))
-        })?;
+        let program = decoded
+            .unwrap_or_else(missing)
+            .map_err(|why| DoorError::NotFound(format!("cannot replay program {id}: {why}")))?;
         let program = Arc::new(program);
         gathered.programs.insert(id, Arc::clone(&program));
         Ok(program)

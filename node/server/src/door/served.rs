@@ -108,7 +108,9 @@ impl Door {
             (Some(options), Some(message)) if options.keyed() => {
                 let key = program.key_of(name, message, &self.limits);
                 let key = key.map_err(|error| {
-                    let detail = format!("the `key` function of {name} returned no key for the message: {error}");
+                    let detail = format!(
+                        "the `key` function of {name} returned no key for the message: {error}"
+                    );
                     DoorError::Refused(Refusal::new(codes::KEY_FAILED, detail))
                 })?;
                 Ok(to.with_key(key)?)
@@ -145,7 +147,9 @@ impl Door {
         let hint = match serving {
             None => match self.guess(address) {
                 Some(guess) => format!("no worker `{name}` is deployed; did you mean `{guess}`?"),
-                None => format!("no worker `{name}` is deployed; `troupe list` shows the existing instances"),
+                None => format!(
+                    "no worker `{name}` is deployed; `troupe list` shows the existing instances"
+                ),
             },
             Some(id) => {
                 let program = self.program(id, address).await.ok();

@@ -68,8 +68,7 @@ impl Door {
         may_read: MayRead<'_>,
     ) -> Result<Vec<Address>, DoorError> {
         let story = self.readable_story(id, may_read).await?;
-        let story =
-            story.ok_or_else(|| DoorError::NotFound(format!("message {id} not found")))?;
+        let story = story.ok_or_else(|| DoorError::NotFound(format!("message {id} not found")))?;
         let messages = story.messages.into_iter();
         let took =
             messages.filter(|known| matches!(known.record.fate, MessageFate::Applied { .. }));

@@ -34,8 +34,7 @@ pub(super) async fn make(
         (None, None) => door.backup().await?,
         (Some(cut), Some(from)) => door.resume_backup(cut, from)?,
         _ => {
-            let reason =
-                "pass both `cut` and `from` to resume a backup, or neither to start one";
+            let reason = "pass both `cut` and `from` to resume a backup, or neither to start one";
             return Err(DoorError::BadRequest(reason.to_owned()));
         }
     };

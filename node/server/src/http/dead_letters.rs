@@ -109,7 +109,11 @@ fn named(text: &str) -> Result<LetterName, DoorError> {
     let parts = text
         .split_once('/')
         .and_then(|(shard, number)| Some((ShardId(shard.parse().ok()?), number.parse().ok()?)));
-    parts.ok_or_else(|| DoorError::BadRequest(format!("invalid dead letter id `{text}`; expected SHARD/NUMBER")))
+    parts.ok_or_else(|| {
+        DoorError::BadRequest(format!(
+            "invalid dead letter id `{text}`; expected SHARD/NUMBER"
+        ))
+    })
 }
 
 fn shown(shard: ShardId, number: u64, letter: &DeadLetter) -> Result<DeadLetterView, DoorError> {

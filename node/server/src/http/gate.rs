@@ -138,7 +138,8 @@ async fn discard_body(body: Body, mut response: Response) -> Response {
 fn busy(namespace: &str) -> Response {
     let what = format!("namespace `{namespace}` has reached its limit of concurrent requests");
     let problem = Problem::new(429, "E-namespace-busy", "the namespace is busy", what);
-    let problem = problem.with_hint("retry later, or raise `requests` for the namespace in `access.toml`");
+    let problem =
+        problem.with_hint("retry later, or raise `requests` for the namespace in `access.toml`");
     let mut response = problems::response(&problem).into_response();
     let soon = HeaderValue::from_static("1");
     response.headers_mut().insert(header::RETRY_AFTER, soon);

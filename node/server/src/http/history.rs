@@ -1,6 +1,7 @@
-//! `GET …/{key}/history`: what an instance received and did, as a page or, with `Accept: text/event-stream`,
-//! as a live stream that resumes after `Last-Event-ID`. Ids of a stream are `INCARNATION-STEP`; asking for
-//! what is no longer kept, here or there, is answered `410` with the first id that is.
+//! `GET …/{key}/history`: an instance's history as a page or, with `Accept: text/event-stream`, as a live stream.
+//!
+//! Event ids are `INCARNATION-STEP`, and a stream resumes after `Last-Event-ID`. A request for pruned steps gets `410`
+//! with the oldest retained id.
 
 use api::HistoryPage;
 use axum::Json;
@@ -19,7 +20,7 @@ use super::request::{Parameters, Place};
 use super::{Context, live, views};
 use crate::door::{Consistency, DoorError, questions};
 
-/// Steps on a page at most.
+/// The maximum page size.
 const PAGE_MAX: usize = 1000;
 
 /// `?limit=&cursor=`
@@ -36,7 +37,7 @@ fn page_default() -> usize {
     100
 }
 
-/// A page of history, oldest first, or a stream where the client asks for one.
+/// Returns a page of history, oldest first, or a stream if the client accepts one.
 pub(super) async fn page_or_stream(
     State(context): State<Context>,
     place: Place,
@@ -55,14 +56,14 @@ pub(super) async fn page_or_stream(
         shard,
         incarnation,
     };
-    // Before the first read, so that nothing is missed between the two.
+    // Subscribe before the first read, so that no step is missed.
     let topic = Topic::Steps(reader.address.clone());
     let listener = reader.context.door()?.listen(shard, topic);
     let limit = parameters.limit.clamp(1, PAGE_MAX);
     let mut steps = reader.read(from, limit).await?;
     let mut first = steps.first().map(|(step, _)| *step);
     if first.is_none() {
-        // An instance without a step on this page is there all the same, or it is unknown.
+        // The page is empty: find out whether the instance exists at all.
         let door = reader.context.door()?;
         let found = door.instance(&reader.address, Consistency::Linearisable);
         let Some(found) = found.await? else {
@@ -96,7 +97,7 @@ struct Reader {
 }
 
 impl Reader {
-    /// Where the page after this one begins, where there may be one. A page of large steps ends early.
+    /// Returns the cursor of the next page, if there may be one. A page of large steps ends before `limit`.
     async fn next(
         &self,
         steps: &[(u64, HistoryRecord)],

@@ -1,4 +1,4 @@
-//! `…/instances`: list, start, look at and end instances.
+//! `…/instances`: starts, reads, pauses, resumes, restarts and kills instances.
 
 use api::{Accepted, InstanceView, JsonText, LeftView, StartRequest};
 use axum::Json;
@@ -189,7 +189,7 @@ pub(super) struct KillParameters {
     undo: bool,
 }
 
-/// The instance that a path names.
+/// Returns the address of the instance that a path names.
 pub(super) async fn instance_address(
     context: &Context,
     place: &Place,
@@ -199,7 +199,7 @@ pub(super) async fn instance_address(
     door.meant(typed).await
 }
 
-/// The name of the node that leads a shard, where one does.
+/// Returns the name of a shard's leader, if it has one.
 pub(super) fn leader_name(context: &Context, shard: ShardId) -> Option<String> {
     let door = context.door().ok()?;
     let leader = NodeId(door.groups().leader_of(shard)?);

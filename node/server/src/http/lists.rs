@@ -1,4 +1,4 @@
-//! `…/instances`: pages of instances, and how many there are.
+//! `…/instances`: lists and counts instances.
 
 use api::{CountPage, CountView, InstancePage};
 use axum::Json;
@@ -13,10 +13,10 @@ use super::{Context, views};
 use crate::door::questions::Instances;
 use crate::door::{DoorError, Filter};
 
-/// Instances on a page at most.
+/// The maximum page size.
 const PAGE_MAX: usize = 1000;
 
-/// How an instance has ended that undid what its sagas did.
+/// The status of an instance that ended by cancellation.
 const CANCELLED: &str = "cancelled";
 
 /// `?status=&where=&limit=&cursor=`
@@ -24,7 +24,7 @@ const CANCELLED: &str = "cancelled";
 #[serde(deny_unknown_fields)]
 pub(super) struct ListParameters {
     status: Option<String>,
-    /// Labels as a query string has them: `status=paid&city=Bern`.
+    /// The required labels, in query string syntax: `status=paid&city=Bern`.
     #[serde(rename = "where")]
     labels: Option<String>,
     #[serde(default = "page_default")]
@@ -61,7 +61,7 @@ pub(super) async fn list_of_name(
     let name = door.address(place.namespace(), place.get("name"), None)?;
     let namespace = name.namespace().clone();
     let found = page(&context, namespace, Some(name.clone()), &parameters).await?;
-    // Instances of a name that was taken away are there all the same.
+    // An undeployed worker may still have instances, so check the name only if there are none.
     let is_filtered = parameters.status.is_some() || parameters.labels.is_some();
     if found.instances.is_empty() && !is_filtered && parameters.cursor.is_none() {
         door.require_worker(&name).await?;
@@ -69,7 +69,7 @@ pub(super) async fn list_of_name(
     Ok(found)
 }
 
-/// Goes through the shards in order, from where the cursor points, until the page is full.
+/// Reads the shards in order, starting at the cursor, until the page is full.
 async fn page(
     context: &Context,
     namespace: Namespace,
@@ -84,7 +84,7 @@ async fn page(
             .as_deref()
             .map_or(Ok(Vec::new()), labels)?,
     };
-    // Cancelled instances are counted among those that were killed.
+    // Shards index cancelled instances as killed.
     let is_wanted =
         |instance: &Instance| status != Some(CANCELLED) || views::status(instance) == CANCELLED;
     let limit = parameters.limit.clamp(1, PAGE_MAX);
@@ -129,19 +129,20 @@ async fn page(
     Ok(Json(InstancePage { instances, next }))
 }
 
-/// Names with values, all of which an instance has to have.
+/// Parses a label filter.
 fn labels(text: &str) -> Result<Vec<Label>, DoorError> {
     let labels: Vec<Label> = url::form_urlencoded::parse(text.as_bytes())
         .map(|(name, value)| (name.into_owned(), value.into_owned()))
         .collect();
     if labels.is_empty() || !text.split('&').all(|label| label.contains('=')) {
-        let why = format!("`{text}` names no label: ?where=status=paid");
+        let why =
+            format!("invalid label filter `{text}`; expected a form such as ?where=status=paid");
         return Err(DoorError::BadRequest(why));
     }
     Ok(labels)
 }
 
-/// What a status says; refuses what no instance can have as its status.
+/// Parses a status filter.
 fn standing(status: &str) -> Result<Standing, DoorError> {
     if status == CANCELLED {
         return Ok(Standing::Killed);
@@ -151,11 +152,11 @@ fn standing(status: &str) -> Result<Standing, DoorError> {
         return Ok(found);
     }
     let guess = match vm::closest(status, all.map(Standing::as_str)) {
-        Some(guess) => format!(": did you mean `{guess}`?"),
+        Some(guess) => format!(" (did you mean `{guess}`?)"),
         None => String::new(),
     };
     Err(DoorError::BadRequest(format!(
-        "`{status}` is no status{guess}; there are {}",
+        "unknown status `{status}`{guess}; expected one of {}",
         Standing::ALL.map(Standing::as_str).join(", ")
     )))
 }
@@ -181,8 +182,10 @@ pub(super) async fn count(
     }))
 }
 
-/// The shard and the instance behind which a list goes on. In the list of one `worker`, a cursor that names another is
-/// refused: the scan would start there, and return instances that the client may not read.
+/// Parses a cursor into a shard and the last listed instance.
+///
+/// When listing one `worker`, a cursor that names another is rejected: the scan would start there and return instances
+/// that the client may not read.
 pub(super) fn cursor(
     namespace: &Namespace,
     worker: Option<&Address>,
@@ -201,7 +204,7 @@ pub(super) fn cursor(
     match parsed.filter(|(_, after)| is_of_list(after)) {
         Some((shard, address)) => Ok((ShardId(shard), Some(address))),
         None => Err(DoorError::BadRequest(format!(
-            "`{cursor}` is no cursor of this list"
+            "invalid cursor `{cursor}` for this list"
         ))),
     }
 }

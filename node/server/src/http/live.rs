@@ -1,7 +1,7 @@
-//! Live streams of server-sent events: what is there after a number, and then what comes. Comes after
-//! `outbox` and `history`, which say what that is; before the client. Guarantees: nothing is left out and
-//! nothing is sent twice; it ends when the client goes or the node leaves. A read that fails is tried again:
-//! the leader may be changing. Leaves to others: which numbers are still kept.
+//! Streams numbered items as server-sent events: first the stored ones, then new ones as they appear.
+//!
+//! Each item is sent exactly once and in order. Failed reads are retried, since the leader may be changing. A stream
+//! ends when the client disconnects or the node shuts down.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -16,23 +16,22 @@ use transport::{Incarnation, ShardId};
 use super::Context;
 use crate::door::{DoorError, Listener};
 
-/// How long a stream listens at most before it begins anew: it never ends by itself.
+/// The deadline of one wait for events. The stream waits again afterwards.
 const LISTEN_MAX: Duration = Duration::from_secs(3600);
 
-/// Events that a stream reads at a time. A client that does not read keeps its stream holding them, so they
-/// are few.
+/// The number of events read per batch. Small, because a slow client keeps its batch in memory.
 pub(super) const EVENTS_MAX: usize = 32;
 
-/// Numbered things that a stream sends.
+/// A source of numbered events.
 pub(super) trait Source: Send + 'static {
-    /// Those with numbers from `from` on, at most [`EVENTS_MAX`], in order, each with its event.
+    /// Returns the next batch of events, in order, starting at number `from`.
     fn events(
         &self,
         from: u64,
     ) -> impl Future<Output = Result<Vec<(u64, Event)>, DoorError>> + Send;
 }
 
-/// A stream of what has numbers from `from` on. `listener` hears of news from before the first read.
+/// Streams the events of `source`, starting at number `from`. `listener` must have been created before the first read.
 pub(super) fn respond<S: Source + Sync>(
     context: Context,
     source: S,
@@ -79,7 +78,7 @@ fn stream<S: Source + Sync>(live: Live<S>) -> impl Stream<Item = Result<Event, I
 }
 
 impl<S> Live<S> {
-    /// Until there is news, or a look is due, or the node leaves.
+    /// Waits for an event, the next poll, or shutdown.
     async fn await_news(&mut self) {
         let deadline = Instant::now() + LISTEN_MAX;
         tokio::select! {
@@ -89,35 +88,39 @@ impl<S> Live<S> {
     }
 }
 
-/// Whether the client wants a stream.
+/// Returns whether the client accepts an event stream.
 pub(super) fn is_wanted(headers: &HeaderMap) -> bool {
     let accepts = headers.get(header::ACCEPT);
     let accepts = accepts.and_then(|value| value.to_str().ok());
     accepts.is_some_and(|accepts| accepts.to_ascii_lowercase().contains("text/event-stream"))
 }
 
-/// The number after the one that a client has, from the id of that: `INCARNATION-NUMBER`.
+/// Parses an event id (`INCARNATION-NUMBER`) and returns the following number.
 pub(super) fn number_after(id: &str) -> Result<u64, DoorError> {
     let number = id
         .split_once('-')
         .and_then(|(_, number)| number.parse::<u64>().ok());
     let number = number.and_then(|number| number.checked_add(1));
-    number.ok_or_else(|| DoorError::BadRequest(format!("`{id}` is no id of a stream: 0-17")))
+    number.ok_or_else(|| {
+        DoorError::BadRequest(format!(
+            "invalid event id `{id}`; expected a value such as 0-17"
+        ))
+    })
 }
 
-/// What `Last-Event-ID` says.
+/// Returns the `Last-Event-ID` header.
 pub(super) fn last_id(headers: &HeaderMap) -> Option<&str> {
     headers.get("last-event-id").and_then(|id| id.to_str().ok())
 }
 
-/// Which life of a shard the numbers belong to.
+/// Returns the current incarnation of a shard, which prefixes event ids.
 pub(super) fn incarnation(context: &Context, shard: ShardId) -> Result<Incarnation, DoorError> {
     let system = context.door()?.system();
     let assignment = system.shards.get(&shard);
     Ok(assignment.map_or(Incarnation(0), |assignment| assignment.incarnation))
 }
 
-/// Refuses a number that is no longer kept.
+/// Fails if the event `from` is no longer retained.
 pub(super) fn check_kept(from: u64, first: u64, incarnation: Incarnation) -> Result<(), DoorError> {
     if from == 0 || first <= from {
         return Ok(());

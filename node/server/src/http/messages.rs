@@ -1,4 +1,4 @@
-//! `POST …/messages`: a message to a bare name or to an instance. Hop 1; the next is `door::calls`.
+//! `POST …/messages`: sends a message to a worker name or an instance.
 
 use api::Accepted;
 use axum::Json;
@@ -27,19 +27,19 @@ pub(super) struct SendParameters {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum StartName {
-    /// As the worker says.
+    /// The message starts a run if the worker allows it.
     #[default]
     Allowed,
-    /// It is refused where no run takes it.
+    /// The message is rejected unless a run exists.
     Never,
 }
 
 type Answer = Result<(StatusCode, Json<Accepted>), DoorError>;
 
-/// The header that names the message to whose client a reply goes.
+/// The response header with the id of the message that a reply belongs to.
 const MESSAGE: HeaderName = HeaderName::from_static("troupe-message");
 
-/// `POST /v1/workers/{name}/messages`: routed by the worker's key, or a run of its own.
+/// `POST /v1/workers/{name}/messages`: routes the message by the worker's `key`, or starts a new run for it.
 pub(super) async fn send_to_name(
     State(context): State<Context>,
     place: Place,
@@ -88,23 +88,23 @@ async fn send(
             let value = replied.value(&admitted)?;
             return Ok(([(MESSAGE, id)], Json(value)).into_response());
         }
-        // It has waited as long as it may.
+        // The wait timed out; report the message as accepted.
         delivery.wait = Wait::Commit;
     }
     let answered = answer(context, &delivery, admitted).await?;
     Ok(answered.into_response())
 }
 
-/// Waits as the client asked, and says what is known then.
+/// Waits for the event that the client requested, and builds the response.
 pub(super) async fn answer(
     context: &Context,
     delivery: &Delivery,
     mut admitted: Admitted,
 ) -> Answer {
     let door = context.door()?;
-    // It is committed: that something fails from now on must not read as if the message had been refused.
+    // The message is committed, so a later error must not look like a rejection.
     let given_up = |error: DoorError| {
-        tracing::debug!(%error, "a wait was given up");
+        tracing::debug!(%error, "cannot wait for the outcome of a committed request");
         None
     };
     let waited = door.wait(delivery.wait, &mut admitted).await;

@@ -1,4 +1,4 @@
-//! `/metrics`: what the node counts, in the text format of Prometheus.
+//! `/metrics`: the node's metrics in the Prometheus text format.
 
 mod workers;
 
@@ -51,7 +51,7 @@ pub(super) async fn show(State(context): State<Context>) -> impl IntoResponse {
         (
             "troupe_spans_dropped_total",
             "counter",
-            "Spans not exported",
+            "Spans dropped because the queue was full or the export failed",
             context.spans_dropped(),
         ),
     ]);
@@ -75,7 +75,7 @@ fn of_secrets(context: &Context) -> Vec<Row> {
         rows.push((
             "troupe_certificate_seconds_left",
             "gauge",
-            "Seconds until the node's certificate ends",
+            "Seconds until the node's TLS certificate expires",
             left,
         ));
     }
@@ -85,7 +85,7 @@ fn of_secrets(context: &Context) -> Vec<Row> {
         rows.push((
             "troupe_secrets_refused",
             "gauge",
-            "1 where a file of the folder of secrets has a mistake, and the old one holds",
+            "1 if a file in the secrets directory is invalid and its previous version is still in use",
             u64::from(is_refused),
         ));
     }
@@ -97,7 +97,7 @@ fn of_log(log: LogStatistics, is_full: bool) -> [Row; 5] {
         (
             "troupe_log_flushes_total",
             "counter",
-            "Flushes of the log",
+            "Log flushes",
             log.flushes,
         ),
         (
@@ -115,13 +115,13 @@ fn of_log(log: LogStatistics, is_full: bool) -> [Row; 5] {
         (
             "troupe_log_segments",
             "gauge",
-            "Segments of the log in use",
+            "Log segments in use",
             log.segments,
         ),
         (
             "troupe_disk_full",
             "gauge",
-            "1 where the disk has no room and the node takes no new work",
+            "1 if the disk is full and the node rejects new work",
             u64::from(is_full),
         ),
     ]
@@ -133,25 +133,25 @@ fn of_subscriptions(door: &Door) -> [Row; 4] {
         (
             "troupe_subscription_refused_total",
             "counter",
-            "Messages of the bus that were given up because no worker can take them",
+            "Subscription messages dropped because no worker can accept them",
             door.heard_refused(),
         ),
         (
             "troupe_subscriptions",
             "gauge",
-            "Workers for which this node hears the bus",
+            "Worker subscriptions served by this node",
             subscriptions.served(),
         ),
         (
             "troupe_subscriptions_unheard",
             "gauge",
-            "Those of them that hear nothing; /readyz says why",
+            "Worker subscriptions that are failing; /readyz lists the reasons",
             subscriptions.unheard().len() as u64,
         ),
         (
             "troupe_subscriptions_renewed_total",
             "counter",
-            "Consumers of JetStream that were gone and had to be made again",
+            "JetStream consumers that were lost and had to be recreated",
             subscriptions.renewed(),
         ),
     ]
@@ -164,31 +164,31 @@ fn of_requests(door: &Door) -> [Row; 5] {
         (
             "troupe_requests",
             "gauge",
-            "Requests of clients under way",
+            "Client requests in flight",
             under_way,
         ),
         (
             "troupe_requests_waiting",
             "gauge",
-            "Requests of clients that wait for their turn at this node",
+            "Client requests queued for admission",
             waiting,
         ),
         (
             "troupe_snapshots_sending",
             "gauge",
-            "Snapshots that this node sends to others",
+            "Snapshots being sent to other nodes",
             snapshots.sending,
         ),
         (
             "troupe_snapshots_waiting",
             "gauge",
-            "Snapshots that wait for their turn to be sent",
+            "Snapshots queued for sending",
             snapshots.waiting,
         ),
         (
             "troupe_snapshots_waited_total",
             "counter",
-            "Snapshots that had to wait for their turn",
+            "Snapshots that were queued before being sent",
             snapshots.waited,
         ),
     ]
@@ -199,25 +199,25 @@ fn of_memory(memory: MemoryStatistics) -> [Row; 4] {
         (
             "troupe_workers_decoded_bytes",
             "gauge",
-            "Memory of the workers that are decoded, about",
+            "Estimated memory used by decoded instances",
             memory.worker_bytes,
         ),
         (
             "troupe_workers_decoded_bytes_max",
             "gauge",
-            "Memory that they may take",
+            "Memory limit for decoded instances",
             memory.worker_bytes_max,
         ),
         (
             "troupe_state_unflushed_bytes",
             "gauge",
-            "Changes of state that the disk does not have yet",
+            "Bytes of state changes not yet flushed to disk",
             memory.unflushed_bytes,
         ),
         (
             "troupe_state_unflushed_bytes_max",
             "gauge",
-            "Changes beyond which clients are told to come back",
+            "Unflushed bytes above which client requests are rejected",
             memory.unflushed_bytes_max,
         ),
     ]
@@ -229,25 +229,25 @@ fn of_history(groups: &Groups) -> [Row; 4] {
         (
             "troupe_history_bytes",
             "gauge",
-            "History that the shards of this node keep, before packing",
+            "Bytes of history retained by this node's shards, before compression",
             history.bytes,
         ),
         (
             "troupe_history_bytes_max",
             "gauge",
-            "History beyond which the oldest goes before its time; 0 without a bound",
+            "History size above which the oldest steps are pruned early; 0 if unlimited",
             bytes_max,
         ),
         (
             "troupe_history_pruned_steps_total",
             "counter",
-            "Steps of history that went before their time",
+            "History steps pruned before the end of their retention period",
             history.pruned_steps,
         ),
         (
             "troupe_message_records",
             "gauge",
-            "Records of messages that are no steps of history",
+            "Stored message records that are not history steps",
             history.message_records,
         ),
     ]
@@ -259,25 +259,25 @@ fn of_payloads(groups: &Groups) -> [Row; 4] {
         (
             "troupe_payloads",
             "gauge",
-            "Large payloads beside the log",
+            "Large payloads stored outside the log",
             payloads.count,
         ),
         (
             "troupe_payloads_bytes",
             "gauge",
-            "Bytes of large payloads beside the log",
+            "Bytes of large payloads stored outside the log",
             payloads.bytes,
         ),
         (
             "troupe_payloads_removed_total",
             "counter",
-            "Large payloads that were removed because nothing needed them",
+            "Large payloads removed because they were no longer referenced",
             payloads.removed,
         ),
         (
             "troupe_payloads_fetched_total",
             "counter",
-            "Large payloads that were missing here and came from another node",
+            "Missing large payloads fetched from another node",
             payloads.fetched,
         ),
     ]
@@ -289,13 +289,13 @@ fn of_node(context: &Context) -> [Row; 2] {
         (
             "troupe_serving",
             "gauge",
-            "1 if the node serves, 0 while it starts or after it was removed",
+            "1 if the node is serving, 0 while it is starting or after it was removed",
             u64::from(serves),
         ),
         (
             "troupe_ready",
             "gauge",
-            "1 if /readyz answers 200",
+            "1 if /readyz returns 200",
             u64::from(readiness(context).0),
         ),
     ]
@@ -314,7 +314,7 @@ fn of_shards(door: &Door) -> [Row; 3] {
         (
             "troupe_shards",
             "gauge",
-            "Shards of the cluster",
+            "Shards in the cluster",
             shards.len() as u64,
         ),
         (

@@ -1,6 +1,4 @@
-//! The HTTP interface, hop 1 of a message: parses a request, holds it to its limits, hands it to the door
-//! and says what came of it as JSON or as problem details. One file for each family of calls. Leaves to
-//! others: everything that a request means (`door`).
+//! The HTTP API: parses and authorizes requests, passes them to the gateway, and returns JSON or problem details.
 
 mod answers;
 mod backup;
@@ -56,40 +54,40 @@ pub use encryption::Encryption;
 use routes::Routes;
 pub use server::Server;
 
-/// What every handler knows.
+/// The state shared by all handlers.
 #[derive(Clone)]
 pub struct Context {
-    /// The cluster's name, as it is set.
+    /// The configured cluster name.
     pub cluster: String,
-    /// What the node's start waits for.
+    /// The node's startup progress.
     pub beginning: Beginning,
-    /// The node's door, once the node is a member of its cluster.
+    /// The gateway, set once the node has joined its cluster.
     pub door: Arc<OnceLock<Arc<Door>>>,
-    /// True once the node is going away: it does not call itself ready then.
+    /// True once the node is shutting down, which makes it unready.
     pub leaving: watch::Receiver<bool>,
-    /// What became of the spans, where they are exported.
+    /// The span export counters, if tracing is enabled.
     pub spans: Option<Arc<SinkCounts>>,
-    /// Turns of large bodies, so that memory has a bound.
+    /// Permits for reading large request bodies, which bound memory use.
     pub large_bodies: Arc<Semaphore>,
-    /// By which names the node may be asked for.
+    /// The allowed `Host` headers.
     pub hosts: Hosts,
-    /// Who may do what; without, everybody may do everything.
+    /// The access rules; `None` on an unsecured node.
     pub access: Option<Arc<Access>>,
-    /// How connections are encrypted, where they are.
+    /// The TLS configuration, if the node has a secrets directory.
     pub encryption: Option<Arc<Encryption>>,
 }
 
 impl Context {
-    /// The turns of large bodies.
+    /// Creates the permits for large request bodies.
     #[must_use]
     pub fn large_bodies() -> Arc<Semaphore> {
         Arc::new(Semaphore::new(request::LARGE_BODIES))
     }
 
-    /// The door.
+    /// Returns the gateway.
     ///
     /// # Errors
-    /// The node is not a member of its cluster yet.
+    /// If the node has not joined its cluster yet.
     pub fn door(&self) -> Result<&Arc<Door>, DoorError> {
         self.door.get().ok_or_else(|| match self.beginning.waits() {
             waits if waits.is_empty() => DoorError::NotReady,
@@ -111,17 +109,17 @@ impl Context {
 }
 
 impl Server {
-    /// Serves the interface at a listener that is already bound.
+    /// Serves the API on a bound listener.
     ///
     /// # Errors
-    /// The listener has no address.
+    /// If the listener's address cannot be read.
     pub fn start(listener: TcpListener, context: Context) -> std::io::Result<Server> {
         let encryption = context.encryption.clone();
         Server::serve(listener, router(context), encryption)
     }
 }
 
-/// What is there in each namespace.
+/// Returns the routes that exist in each namespace.
 fn in_namespace(has_rules: bool) -> Routes {
     let routes = of_isolation(calls::routes(Routes::new(has_rules)));
     of_schedules(of_pasts(of_instances(routes)))
@@ -173,7 +171,7 @@ fn in_namespace(has_rules: bool) -> Routes {
         )
 }
 
-/// Commands for all instances of a worker, and the quota of a namespace.
+/// Adds the routes for bulk actions on a worker and for quotas.
 fn of_isolation(routes: Routes) -> Routes {
     routes
         .post("/workers/{name}/pause", Need::Operate, workers::pause)
@@ -185,7 +183,7 @@ fn of_isolation(routes: Routes) -> Routes {
         .delete("/quota", Need::Admin, quotas::clear)
 }
 
-/// What is there of each instance.
+/// Adds the routes for a single instance.
 fn of_instances(routes: Routes) -> Routes {
     routes
         .get(
@@ -235,7 +233,7 @@ fn of_instances(routes: Routes) -> Routes {
         )
 }
 
-/// What is there of the past of each instance.
+/// Adds the routes that replay an instance's history.
 fn of_pasts(routes: Routes) -> Routes {
     routes
         .get(
@@ -275,7 +273,7 @@ fn of_pasts(routes: Routes) -> Routes {
         )
 }
 
-/// What is there of schedules.
+/// Adds the routes for schedules.
 fn of_schedules(routes: Routes) -> Routes {
     routes
         .get("/schedules", Need::Read, schedules::list)
@@ -293,7 +291,7 @@ fn of_schedules(routes: Routes) -> Routes {
         )
 }
 
-/// What is there once for a node or its cluster.
+/// Returns the routes that are not scoped to a namespace.
 fn of_cluster(has_rules: bool) -> Routes {
     Routes::new(has_rules)
         .get("/v1/cluster", Need::Status, cluster::show)
@@ -337,7 +335,7 @@ fn of_cluster(has_rules: bool) -> Routes {
         .get("/metrics", Need::Status, metrics::show)
         .get("/openapi.json", Need::Nothing, openapi::show)
         .get("/v1/whoami", Need::Name, gate::who)
-        // The address itself is the right.
+        // The address contains a secret token, which authorizes the request.
         .post("/v1/answers/{answer}", Need::Nothing, answers::post)
 }
 

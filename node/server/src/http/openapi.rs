@@ -30,7 +30,7 @@ mod tests {
         let document = document();
         let mut described = BTreeSet::new();
         for (path, item) in document["paths"].as_object().unwrap() {
-            // What is there once for a cluster stands under a server of its own.
+            // Routes without a namespace have their own server URL.
             let is_whole = item["servers"][0]["url"] == "/";
             let methods = item.as_object().unwrap().keys();
             for method in methods.filter(|key| *key != "servers" && *key != "parameters") {

@@ -1,6 +1,7 @@
-//! `GET …/{key}/outbox`: what a root instance put out, as a page or, with `Accept: text/event-stream`, as
-//! a live stream that resumes after `Last-Event-ID`. Ids are `INCARNATION-NUMBER`; asking for what is no
-//! longer kept is answered `410` with the first id that is.
+//! `GET …/{key}/outbox`: a root instance's output as a page or, with `Accept: text/event-stream`, as a live stream.
+//!
+//! Ids are `INCARNATION-NUMBER`, and a stream resumes after `Last-Event-ID`. A request for pruned messages gets `410`
+//! with the oldest retained id.
 
 use api::OutboxPage;
 use axum::Json;
@@ -19,7 +20,7 @@ use super::{Context, live, views};
 use crate::door::questions::Output;
 use crate::door::{Consistency, DoorError};
 
-/// Messages on a page at most.
+/// The maximum page size.
 const PAGE_MAX: usize = 1000;
 
 /// `?limit=&after=`
@@ -35,7 +36,7 @@ fn page_default() -> usize {
     100
 }
 
-/// A page, or a stream where the client asks for one.
+/// Returns a page of the outbox, or a stream if the client accepts one.
 pub(super) async fn page_or_stream(
     State(context): State<Context>,
     place: Place,
@@ -46,7 +47,7 @@ pub(super) async fn page_or_stream(
     let shard = context.door()?.shard_of(&address)?;
     let incarnation = live::incarnation(&context, shard)?;
     let (asked, had) = (parameters.after.as_deref(), live::last_id(&headers));
-    // A stream that is opened again has its first address still, and says in the header how far it came.
+    // A reconnecting stream reuses its original URL, so the header takes precedence.
     let after = match live::is_wanted(&headers) {
         true => had.or(asked),
         false => asked.or(had),
@@ -58,7 +59,7 @@ pub(super) async fn page_or_stream(
         shard,
         incarnation,
     };
-    // Before the first read, so that nothing is missed between the two.
+    // Subscribe before the first read, so that no message is missed.
     let topic = Topic::Output(reader.address.clone());
     let listener = reader.context.door()?.listen(shard, topic);
     let limit = parameters.limit.clamp(1, PAGE_MAX);
@@ -96,7 +97,7 @@ pub(super) async fn page_or_stream(
     Ok(Json(OutboxPage { messages, next }).into_response())
 }
 
-/// Reads what one instance put out.
+/// Reads the outbox of one instance.
 pub(super) struct Reader {
     pub(super) context: Context,
     pub(super) address: Address,

@@ -1,5 +1,4 @@
-//! `…/{key}/states`: what an instance was after each of its steps; `…/{key}/verification`: whether its history gives the
-//! same again.
+//! The routes that replay history: past states, verification and recordings.
 
 use api::{
     JsonText, MomentRequest, MomentView, PastPage, PastStep, RecordRequest, StoodView,
@@ -18,7 +17,7 @@ use super::request::{Body, Parameters, Place};
 use super::{Context, programs, views};
 use crate::door::{self, DoorError, Group, Lens, Moment, Stretch, Wanted};
 
-/// Steps on a page at most.
+/// The maximum page size.
 const PAGE_MAX: usize = 1000;
 
 /// `?at=&from=&to=&show=&limit=`
@@ -46,7 +45,7 @@ pub(super) async fn show(
     page(&context, &place, &parameters, None).await
 }
 
-/// `POST …/states`: the recorded inputs, given to the scripts of the request.
+/// `POST …/states`: replays the recorded inputs with the scripts in the request.
 pub(super) async fn show_with(
     State(context): State<Context>,
     place: Place,
@@ -75,7 +74,7 @@ pub(super) async fn moment(
         when: when.map_err(DoorError::BadRequest)?,
     };
     if group.instances.is_empty() && group.story.is_none() {
-        let what = "name `instances`, or the `story` of a message";
+        let what = "specify `instances` or `story`";
         return Err(DoorError::BadRequest(what.to_owned()));
     }
     let may_read = |owner: &Address| caller.may_read(owner);
@@ -91,14 +90,14 @@ pub(super) async fn moment(
     }))
 }
 
-/// Instances as a request names them.
+/// Parses `NAME/KEY` addresses.
 fn named(namespace: &Namespace, texts: &[String]) -> Result<Vec<Address>, DoorError> {
     let named = texts.iter();
     let named = named.map(|text| Address::parse(namespace.clone(), text));
     let instances = named.collect::<Result<Vec<_>, _>>()?;
     match instances.iter().find(|address| address.key().is_none()) {
         Some(bare) => {
-            let what = format!("`{bare}` is no instance: write NAME/KEY");
+            let what = format!("`{bare}` is not an instance; expected NAME/KEY");
             Err(DoorError::BadRequest(what))
         }
         None => Ok(instances),
@@ -121,7 +120,7 @@ pub(super) async fn verify(
     }))
 }
 
-/// `POST /v1/recordings`: what some instances were given, as a file that `troupe test` plays.
+/// `POST /v1/recordings`: exports the history of instances as a recording for `troupe test`.
 pub(super) async fn record(
     State(context): State<Context>,
     caller: Caller,
@@ -135,7 +134,7 @@ pub(super) async fn record(
     recorded(&context, &caller, instances, &request).await
 }
 
-/// `POST …/{key}/recording`: the same of one instance and its children.
+/// `POST …/{key}/recording`: exports the history of one instance and its children.
 pub(super) async fn record_instance(
     State(context): State<Context>,
     caller: Caller,
@@ -144,8 +143,7 @@ pub(super) async fn record_instance(
 ) -> Result<impl IntoResponse, DoorError> {
     let request: RecordRequest = body.json()?;
     if request.story.is_some() || !request.instances.is_empty() {
-        let what =
-            "`instances` and `story` are for POST /v1/recordings: this is about one instance";
+        let what = "this route records a single instance; use POST /v1/recordings for `instances` or `story`";
         return Err(DoorError::BadRequest(what.to_owned()));
     }
     let address = instance_address(&context, &place).await?;
@@ -168,7 +166,7 @@ async fn recorded(
         hide: request.hide.clone(),
     };
     if wanted.instances.is_empty() && wanted.story.is_none() {
-        let what = "name `instances`, or the `story` of a message";
+        let what = "specify `instances` or `story`";
         return Err(DoorError::BadRequest(what.to_owned()));
     }
     let may_read = |owner: &Address| caller.may_read(owner);

@@ -1,5 +1,4 @@
-//! Refusals as problem details (RFC 9457). Comes after the door's errors; the last thing that a client
-//! sees of a request that failed.
+//! Converts errors to RFC 9457 problem details.
 
 use api::Problem;
 use axum::http::{StatusCode, Uri, header};
@@ -21,28 +20,23 @@ impl IntoResponse for DoorError {
     }
 }
 
-/// Any path that is none.
+/// Responds to an unknown path.
 pub(super) async fn not_found(uri: Uri) -> Response {
-    response(&Problem::new(
-        404,
-        "E-no-path",
-        "there is no such path",
-        uri.path(),
-    ))
+    response(&Problem::new(404, "E-no-path", "unknown path", uri.path()))
 }
 
-/// A path that takes another method.
+/// Responds to a method that the path does not support.
 pub(super) async fn method_not_allowed(uri: Uri) -> Response {
     response(&Problem::new(
         405,
         "E-method",
-        "the path takes another method",
+        "method not allowed",
         uri.path(),
     ))
 }
 
 pub(super) fn response(problem: &Problem) -> Response {
     let status = StatusCode::from_u16(problem.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    let body = serde_json::to_vec(problem).expect("a problem always has a JSON form");
+    let body = serde_json::to_vec(problem).expect("a problem serializes to JSON");
     (status, [(header::CONTENT_TYPE, CONTENT_TYPE)], body).into_response()
 }

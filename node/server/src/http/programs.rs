@@ -1,5 +1,4 @@
-//! `/v1/programs`: compiles scripts and makes them active in the whole cluster, shows which workers serve which
-//! names, and takes names away.
+//! `/v1/programs`: deploys, lists, rolls back and undeploys workers.
 
 use api::{
     DeployRequest, DeployResponse, LintView, MigrateRequest, OlderView, ProgramView, ReplacedView,
@@ -15,7 +14,7 @@ use super::request::{Body, Place};
 use super::views;
 use crate::door::{Deployed, Door, DoorError, Older, Replaced, Scripts, Wishes};
 
-/// Installs the files of the request: all of them or none.
+/// `POST /v1/programs`: compiles and deploys the files. If one does not compile, none is deployed.
 pub(super) async fn deploy(
     State(context): State<Context>,
     place: Place,
@@ -55,7 +54,7 @@ pub(super) async fn deploy(
     }))
 }
 
-/// Says what would become of running instances.
+/// Compiles the scripts and previews the migration without deploying.
 async fn dry_run(
     door: &Door,
     namespace: &Namespace,
@@ -87,7 +86,7 @@ fn wishes(request: &MigrateRequest) -> Result<Wishes, DoorError> {
     })
 }
 
-/// `POST /v1/programs/{name}/rollback`: the program that served the name before serves it again.
+/// `POST /v1/programs/{name}/rollback`: reactivates the worker's previous program.
 pub(super) async fn rollback(
     State(context): State<Context>,
     place: Place,
@@ -114,7 +113,7 @@ pub(super) async fn rollback(
     }))
 }
 
-/// `GET /v1/programs`: the workers that serve names.
+/// `GET /v1/programs`: lists the deployed workers.
 pub(super) async fn list(
     State(context): State<Context>,
     place: Place,
@@ -129,7 +128,7 @@ pub(super) async fn list(
     Ok(Json(ServedPage { workers }))
 }
 
-/// `GET /v1/programs/{name}`: the worker that serves a name.
+/// `GET /v1/programs/{name}`: returns a deployed worker.
 pub(super) async fn show(
     State(context): State<Context>,
     place: Place,
@@ -142,7 +141,7 @@ pub(super) async fn show(
     found.map(Json).ok_or_else(missing)
 }
 
-/// `DELETE /v1/programs/{name}`: takes a name away; answers with what served it.
+/// `DELETE /v1/programs/{name}`: undeploys a worker and returns it.
 pub(super) async fn undeploy(
     State(context): State<Context>,
     place: Place,
@@ -197,12 +196,10 @@ fn older_view(older: Older) -> OlderView {
     }
 }
 
-/// The files of a request by their paths.
+/// Collects the files of a request by their normalized paths.
 pub(super) fn scripts(request: DeployRequest) -> Result<Scripts, DoorError> {
     if request.files.is_empty() {
-        return Err(DoorError::BadRequest(
-            "there is no file to deploy".to_owned(),
-        ));
+        return Err(DoorError::BadRequest("the request has no files".to_owned()));
     }
     let mut scripts = Scripts::default();
     let entries = request.files.len();
@@ -215,7 +212,7 @@ pub(super) fn scripts(request: DeployRequest) -> Result<Scripts, DoorError> {
             scripts.entries.push(name.clone());
         }
         if scripts.files.insert(name.clone(), file.source).is_some() {
-            let detail = format!("two files have the name `{name}`: give each its path");
+            let detail = format!("duplicate file name `{name}`; give each file its full path");
             return Err(DoorError::BadRequest(detail));
         }
     }

@@ -1,7 +1,7 @@
-//! `GET /v1/workers/{name}/{key}/query/{query}?args=[…]`: what a function of the worker says of its state.
+//! `GET /v1/workers/{name}/{key}/query/{query}?args=[…]`: calls a function of the worker's `query` option on an
+//! instance's state.
 //!
-//! Before it: the option `query` of `act`. Guarantees: nothing changes and nothing is logged; an instance that has ended
-//! says what it ended with. Leaves to others: calling the function (`vm`).
+//! A query changes nothing and is not logged. For an ended instance it uses the final state.
 
 use api::{JsonText, QueriedView};
 use axum::Json;
@@ -24,7 +24,7 @@ pub(super) struct QueriedParameters {
     consistency: ConsistencyName,
 }
 
-/// The value of the query.
+/// Runs the query and returns its value.
 pub(super) async fn ask(
     State(context): State<Context>,
     place: Place,
@@ -35,7 +35,7 @@ pub(super) async fn ask(
         None => Data::default(),
     };
     if parameters.args.is_some() && asked.as_array().is_none() {
-        let why = "`args` is an array of JSON values: ?args=[5]";
+        let why = "`args` must be a JSON array, such as ?args=[5]";
         return Err(DoorError::BadRequest(why.to_owned()));
     }
     let address = instance_address(&context, &place).await?;
@@ -55,7 +55,7 @@ pub(super) async fn ask(
         said.ok_or_else(|| unknown(&program, about))
     });
     let computed = computed.await.map_err(|error| DoorError::Unavailable {
-        detail: format!("a bug ended the query: {error}"),
+        detail: format!("internal error in the query: {error}"),
         unknown: false,
     })?;
     let value = computed?.map_err(|error| DoorError::QueryFailed(error.to_string()))?;
@@ -68,8 +68,8 @@ pub(super) async fn ask(
 fn unknown(program: &Program, (worker, query): (&str, &str)) -> DoorError {
     let known = program.queries(worker);
     let has = match known.is_empty() {
-        true => "it has none: see the option `query` of `act`".to_owned(),
-        false => format!("it has {}", known.join(", ")),
+        true => "define one with the `query` option of `act`".to_owned(),
+        false => format!("available queries: {}", known.join(", ")),
     };
     DoorError::NotFound(format!("`{worker}` has no query `{query}`; {has}"))
 }

@@ -1,7 +1,7 @@
-//! `POST /v1/workers/{name}/query`: instances that an expression chooses, page by page, as they are found.
+//! `POST /v1/workers/{name}/query`: finds the instances of a worker that match an expression.
 //!
-//! Before it: `query`. After it: `door::select`, shard by shard. Guarantees: a page comes within seconds, however many
-//! instances there are. Leaves to others: going on, and bringing pages together.
+//! Each page returns within seconds, however many instances there are. The client follows the cursor and merges the
+//! pages.
 
 use std::time::{Duration, Instant};
 
@@ -14,9 +14,9 @@ use super::lists::cursor;
 use super::request::{Body, Place};
 use crate::door::{Consistency, DoorError, Lens, Row, Select};
 
-/// Rows of a page at most.
+/// The maximum number of rows per page.
 const ROWS_MAX: usize = 1000;
-/// How long a page looks for more.
+/// How long a page scans before it returns.
 const PATIENCE: Duration = Duration::from_secs(1);
 
 /// `POST …/query`
@@ -35,7 +35,7 @@ pub(super) async fn find(
     let began = Instant::now();
     for shard in door.shards().into_iter().filter(|shard| *shard >= first) {
         loop {
-            // The first page of a shard waits for all that was acknowledged; the next ones read the same replica.
+            // Only a shard's first page needs a linearisable read; later pages use the same replica.
             let consistency = match after {
                 None => Consistency::Linearisable,
                 Some(_) => Consistency::Local,
@@ -78,14 +78,14 @@ pub(super) async fn find(
             }
         }
     }
-    // Instances of a name that was taken away are there all the same.
+    // An undeployed worker may still have instances, so check the name only if there are none.
     if request.cursor.is_none() && page.looked_at == 0 {
         door.require_worker(&name).await?;
     }
     Ok(Json(page))
 }
 
-/// All expressions in one, so that each instance is looked at once.
+/// Combines the request's expressions into one, so that each instance is evaluated once.
 fn expression(request: &QueryRequest) -> Result<String, DoorError> {
     let one = |text: &Option<String>, other: &str| match text {
         Some(text) => Lens::new(text).map(|_| format!("(\n{text}\n)(s, w)")),

@@ -1,7 +1,8 @@
-//! `GET /v1/reactive/{name}?args=[…]`: the result of a reactive function, or, with
-//! `Accept: text/event-stream`, its results as they change. A read keeps the function up to date for a
-//! minute, a stream for as long as it is open. Events are what the function's instance puts out, so a stream
-//! resumes after `Last-Event-ID`. Leaves to others: computing (`cluster`, `vm`).
+//! `GET /v1/reactive/{name}?args=[…]`: the result of a reactive function or, with `Accept: text/event-stream`, a stream
+//! of its results.
+//!
+//! A read keeps the function up to date for a minute, and a stream for as long as it is open. The events come from the
+//! instance's outbox, so a stream resumes after `Last-Event-ID`.
 
 use std::time::Duration;
 
@@ -23,16 +24,16 @@ use super::request::{Parameters, Place, WaitName, delivery, message};
 use super::{Context, live, views};
 use crate::door::{Delivery, DoorError, Heard, Listener};
 
-/// How long a read waits for the first result unless it says so.
+/// The default time to wait for the first result.
 const WAIT_DEFAULT_MS: u64 = 10_000;
 
-/// How long it may wait.
+/// The maximum time to wait for the first result.
 const WAIT_MAX_MS: u64 = 60_000;
 
-/// How often a stream says that it is there: well within the minute that a read counts for.
+/// How often a stream renews its read, which expires after a minute.
 const HOLD_EVERY: Duration = Duration::from_secs(20);
 
-/// Results that one read of a stream takes.
+/// The number of results that a stream reads per batch.
 const EVENTS_MAX: usize = 100;
 
 /// `?args=[…]&wait=MS`
@@ -45,7 +46,7 @@ pub(super) struct ReactiveParameters {
     wait: Option<u64>,
 }
 
-/// What is read.
+/// A reactive function with its arguments.
 #[derive(Clone)]
 struct Function {
     context: Context,
@@ -53,7 +54,7 @@ struct Function {
     arguments: vm::Data,
 }
 
-/// The result, or a stream of results where the client asks for one.
+/// Returns the result, or a stream of results if the client accepts one.
 pub(super) async fn read(
     State(context): State<Context>,
     place: Place,
@@ -65,7 +66,7 @@ pub(super) async fn read(
         None => vm::Data::array(Vec::new()).unwrap_or_default(),
     };
     if arguments.as_array().is_none() {
-        let why = "`args` is an array of JSON values: ?args=[\"ann\"]";
+        let why = "`args` must be a JSON array, such as ?args=[\"ann\"]";
         return Err(DoorError::BadRequest(why.to_owned()));
     }
     let key = vm::reactive::instance_key(&arguments);
@@ -76,7 +77,7 @@ pub(super) async fn read(
         source,
         arguments,
     };
-    // Before the first read, so that nothing is missed between the two.
+    // Subscribe before the first read, so that no result is missed.
     let shard = door.shard_of(&function.source)?;
     let listener = door.listen(shard, Topic::Output(function.source.clone()));
     let delivery = delivery(&headers, WaitName::Commit)?;
@@ -90,14 +91,14 @@ pub(super) async fn read(
 }
 
 impl Function {
-    /// Has it kept up to date for a minute.
+    /// Keeps the function up to date for another minute.
     async fn hold(&self, delivery: &Delivery) -> Result<(), DoorError> {
         let door = self.context.door()?;
         let held = door.read_reactive(&self.source, &self.arguments, delivery);
         held.await.map(drop)
     }
 
-    /// Its result, once there is one.
+    /// Waits for the first result.
     async fn result(
         &self,
         mut listener: Listener,
@@ -116,7 +117,7 @@ impl Function {
                     .filter(|known| known.version.is_none());
                 let unknown: Vec<String> = unknown.map(|known| known.source).collect();
                 return Err(DoorError::NoValue(format!(
-                    "{} has no value yet: it waits for {}",
+                    "{} has no value yet; it is waiting for {}",
                     self.source,
                     unknown.join(", ")
                 )));
@@ -124,7 +125,7 @@ impl Function {
         }
     }
 
-    /// What the state says, and how many results it has put out.
+    /// Returns the current result and the number of results emitted so far.
     async fn shown(&self) -> Result<(Data, u64), DoorError> {
         let found = self.context.door()?.reactive_result(&self.source).await?;
         Ok(match found {
@@ -133,13 +134,13 @@ impl Function {
         })
     }
 
-    /// Its results: the one that there is, or those after the last that the client has.
+    /// Streams results, starting with the current one or after the client's last event.
     async fn stream(self, listener: Listener, last: Option<&str>) -> Result<Response, DoorError> {
         let shard = self.context.door()?.shard_of(&self.source)?;
         let incarnation = live::incarnation(&self.context, shard)?;
         let (shown, emitted) = self.shown().await?;
         let from = match last {
-            // What is no longer kept is no longer what the function says.
+            // Pruned results are obsolete, so skipping them is not an error.
             Some(last) => live::number_after(last)?,
             None if is_result(&shown) => emitted.max(1),
             None => emitted + 1,
@@ -160,18 +161,18 @@ impl Function {
     }
 }
 
-/// Says again and again that the function is read.
+/// Renews the read periodically.
 async fn hold_on(function: Function) {
     loop {
         tokio::time::sleep(HOLD_EVERY).await;
         if let Err(error) = function.hold(&Delivery::default()).await {
-            // The leader may be changing: the next attempt comes in time.
-            tracing::debug!(%error, function = %function.source, "a stream could not hold its function");
+            // The leader may be changing; the next attempt is still in time.
+            tracing::debug!(%error, function = %function.source, "cannot renew a reactive stream");
         }
     }
 }
 
-/// Ends the task that holds a function when its stream ends.
+/// Aborts the renewal task when the stream ends.
 struct Held(AbortHandle);
 
 impl Drop for Held {
@@ -180,7 +181,7 @@ impl Drop for Held {
     }
 }
 
-/// The results of a function as a live source.
+/// The results of a function as an event source.
 struct Results {
     reader: Reader,
     _held: Held,
@@ -204,7 +205,8 @@ impl live::Source for Results {
     }
 }
 
-/// Whether there is a result. One that is `undefined` has neither value nor error, but no source is unknown.
+/// Returns whether the function has a result. An `undefined` result has neither value nor error, but all its sources
+/// are known.
 fn is_result(shown: &Data) -> bool {
     let sources = shown.property("sources").and_then(Data::as_array);
     let is_known =

@@ -1,5 +1,5 @@
-//! `POST /v1/cluster/shards/{shard}/recover` and `POST /v1/cluster/system/recover`: what lost its quorum goes on
-//! from one node. Without `confirmed` they only say what that would mean.
+//! The routes that recover a shard or the system group from one node after a loss of quorum. Without `confirmed` they
+//! change nothing.
 
 use api::{ClusterView, RecoverRequest, RecoveryView, ReplicaView};
 use axum::Json;

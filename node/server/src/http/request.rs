@@ -1,6 +1,6 @@
-//! What handlers read from a request: the namespace, the body as a message, the trace, the idempotency
-//! key, pages. Guarantees: what cannot be read is a `DoorError` with a code, never a panic, and no body
-//! is read beyond its limit.
+//! Extractors for path parameters, query strings, bodies, trace context and idempotency keys.
+//!
+//! Invalid input becomes a `DoorError` with a code, and body sizes are bounded.
 
 mod form;
 
@@ -25,30 +25,30 @@ use transport::TraceContext;
 use super::Context;
 use crate::door::{Delivery, DoorError, Wait};
 
-/// Bytes of a request's body: a start with a configuration and a message of the largest kind.
+/// The maximum body size, enough for a start with the largest configuration and message.
 const BODY_BYTES_MAX: usize = 18 * 1024 * 1024;
-/// Bytes of a body from which on it counts as large.
+/// The size above which a body needs a permit.
 const LARGE_BYTES: usize = 256 * 1024;
-/// Large bodies that a node reads and works on at a time; more wait to be read.
+/// The number of large bodies processed concurrently. Others wait.
 pub(super) const LARGE_BODIES: usize = 16;
-/// How long the next part of a body may take: a client that stalls holds a turn that others wait for.
+/// The timeout for each chunk of a body, because a stalled client holds a permit that others need.
 const PART_PATIENCE: Duration = Duration::from_secs(10);
-/// How long a large body waits for its turn.
+/// How long a large body waits for a permit.
 const LARGE_PATIENCE: Duration = Duration::from_secs(10);
-/// Bytes of a body that are read at most before it is refused: a client that still writes sees no answer.
+/// How much of an oversized body is drained before responding. A client that is still writing would miss the response.
 const READ_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// The parameters of a path, by name, with the namespace where the path has one.
+/// The path parameters by name.
 #[derive(Clone)]
 pub(super) struct Place(BTreeMap<String, String>);
 
 impl Place {
-    /// A parameter that the route has.
+    /// Returns a parameter of the route.
     pub(super) fn get(&self, name: &str) -> &str {
         self.0.get(name).map_or("", String::as_str)
     }
 
-    /// The namespace; `default` where the path names none.
+    /// Returns the namespace; `default` if the path has none.
     pub(super) fn namespace(&self) -> &str {
         self.0.get("namespace").map_or("default", String::as_str)
     }
@@ -69,7 +69,7 @@ impl FromRequestParts<Context> for Place {
     }
 }
 
-/// A query string, with an error that has a code.
+/// Like [`Query`], but rejects with a coded error.
 pub(super) struct Parameters<T>(pub T);
 
 impl<T: DeserializeOwned + Send> FromRequestParts<Context> for Parameters<T> {
@@ -86,19 +86,16 @@ impl<T: DeserializeOwned + Send> FromRequestParts<Context> for Parameters<T> {
     }
 }
 
-/// A body, whole, up to the limit.
+/// A complete request body within the size limit.
 pub(super) struct Body {
     bytes: Bytes,
-    /// Whether it is what a web form sends.
+    /// Whether the body is a URL-encoded form.
     is_form: bool,
     /// The `charset` of its content type.
     charset: Option<String>,
-    /// Held until the handler is done with it.
-    _turn: Option<Turn>,
+    /// Held until the handler drops the body.
+    _turn: Option<OwnedSemaphorePermit>,
 }
-
-/// The turn of a large body, until it is dropped with the request.
-pub(super) type Turn = OwnedSemaphorePermit;
 
 impl FromRequest<Context> for Body {
     type Rejection = DoorError;
@@ -135,7 +132,7 @@ impl FromRequest<Context> for Body {
     }
 }
 
-/// Whether it says that its body is a form. `curl` says so of everything.
+/// Returns whether the content type is a form. `curl -d` sends that type for any body.
 fn says_form(headers: &HeaderMap) -> bool {
     let said = headers.get("content-type");
     let said = said.and_then(|said| said.to_str().ok()).unwrap_or("");
@@ -143,45 +140,45 @@ fn says_form(headers: &HeaderMap) -> bool {
     media_type.eq_ignore_ascii_case("application/x-www-form-urlencoded")
 }
 
-/// Whether bytes are fields with values, and no JSON that has a mistake.
+/// Returns whether a body looks like form fields rather than JSON, even malformed JSON.
 fn is_form(bytes: &[u8]) -> bool {
     let begins = bytes.trim_ascii_start().first();
     let is_json = begins.is_none_or(|first| matches!(first, b'{' | b'[' | b'"'));
     !is_json && bytes.contains(&b'=')
 }
 
-/// The next part of a body; none at its end.
+/// Returns the next chunk of a body; `None` at its end.
 async fn next_part(body: &mut BodyDataStream) -> Result<Option<Bytes>, DoorError> {
-    let broken = |why: String| DoorError::BadBody(format!("the body did not come whole: {why}"));
+    let broken = |why: String| DoorError::BadBody(format!("incomplete request body: {why}"));
     match tokio::time::timeout(PART_PATIENCE, body.next()).await {
         Ok(part) => part.transpose().map_err(|error| broken(error.to_string())),
         Err(_) => Err(broken(format!(
-            "nothing more came for {} s",
+            "no data received for {} s",
             PART_PATIENCE.as_secs()
         ))),
     }
 }
 
-/// Waits until another large body may be read.
-async fn take_turn(context: &Context) -> Result<Turn, DoorError> {
+/// Waits for a permit to read a large body.
+async fn take_turn(context: &Context) -> Result<OwnedSemaphorePermit, DoorError> {
     let turns = Arc::clone(&context.large_bodies);
     match tokio::time::timeout(LARGE_PATIENCE, turns.acquire_owned()).await {
-        Ok(turn) => Ok(turn.expect("the turns of large bodies are never closed")),
+        Ok(turn) => Ok(turn.expect("the large-body semaphore is never closed")),
         Err(_) => Err(DoorError::Refused(Refusal {
             code: codes::BUSY.to_owned(),
-            message: format!("{LARGE_BODIES} large requests are under way already"),
+            message: format!("the limit of {LARGE_BODIES} concurrent large requests is reached"),
             retry_after_ms: Some(1_000),
         })),
     }
 }
 
 impl Body {
-    /// Whether there is none.
+    /// Returns whether the body is empty.
     pub(super) fn is_empty(&self) -> bool {
         self.bytes.is_empty()
     }
 
-    /// The body as a message.
+    /// Parses the body as a message.
     pub(super) fn message(&self, context: &Context) -> Result<vm::Data, DoorError> {
         match self.is_form {
             true => self.form(),
@@ -189,8 +186,8 @@ impl Body {
         }
     }
 
-    /// The body of a server that knows nothing of messages: the value of JSON, as `Http` reads it from a response, the fields
-    /// of a form, or the text.
+    /// Parses a third-party server's body leniently: as a form, as JSON in the way that `Http` reads responses, or else
+    /// as a string.
     pub(super) fn said(&self, context: &Context) -> Result<vm::Data, DoorError> {
         if self.is_form {
             return self.form();
@@ -208,7 +205,7 @@ impl Body {
         }
     }
 
-    /// The body as text, in the charset that it declares.
+    /// Decodes the body with its declared charset.
     fn text(&self) -> Result<std::borrow::Cow<'_, str>, DoorError> {
         charset::decode(&self.bytes, self.charset.as_deref()).map_err(DoorError::BadBody)
     }
@@ -217,7 +214,7 @@ impl Body {
         form::parse(&self.bytes, self.charset.as_deref()).map_err(DoorError::BadBody)
     }
 
-    /// The body as a request of its own type.
+    /// Deserializes the body as JSON.
     pub(super) fn json<T: DeserializeOwned>(&self) -> Result<T, DoorError> {
         let refused = |error: &dyn std::fmt::Display| DoorError::BadBody(error.to_string());
         let text = vm::data::decode_text(&self.bytes).map_err(|error| refused(&error))?;
@@ -225,7 +222,7 @@ impl Body {
     }
 }
 
-/// A JSON text as a message.
+/// Parses a JSON string as a message.
 pub(super) fn message(text: &str, context: &Context) -> Result<vm::Data, DoorError> {
     context.door()?.read_message(text.as_bytes())
 }
@@ -234,7 +231,7 @@ pub(super) fn message(text: &str, context: &Context) -> Result<vm::Data, DoorErr
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct WaitParameter {
-    /// `commit`, `turn` or `outcome`.
+    /// The event to wait for.
     #[serde(default)]
     pub wait: WaitName,
 }
@@ -243,14 +240,14 @@ pub(super) struct WaitParameter {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum WaitName {
-    /// It is committed.
+    /// The request is committed.
     #[default]
     Commit,
-    /// Its turn is done.
+    /// The turn that processes the request has finished.
     Turn,
-    /// Its run has ended.
+    /// The run has ended.
     Outcome,
-    /// Its worker has replied to it.
+    /// The worker has replied.
     Reply,
 }
 
@@ -269,10 +266,10 @@ static TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 static TRACESTATE: HeaderName = HeaderName::from_static("tracestate");
 static IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
-/// Trace and idempotency key of a request that changes something.
+/// Reads the trace context and idempotency key of a write request.
 pub(super) fn delivery(headers: &HeaderMap, wait: WaitName) -> Result<Delivery, DoorError> {
     let text = |name: &HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
-    // A `traceparent` that cannot be read starts a new trace, as W3C asks.
+    // W3C Trace Context requires a new trace if `traceparent` is invalid.
     let trace =
         text(&TRACEPARENT).and_then(|parent| TraceContext::parse(parent, text(&TRACESTATE)).ok());
     let idempotency_key = match headers.get(&IDEMPOTENCY_KEY) {
@@ -291,7 +288,7 @@ fn checked_key(key: Option<&str>) -> Result<String, DoorError> {
     match key {
         Some(key) if !key.is_empty() && key.len() <= max => Ok(key.to_owned()),
         _ => Err(DoorError::BadRequest(format!(
-            "an Idempotency-Key has 1 to {max} ASCII letters"
+            "invalid Idempotency-Key; expected 1 to {max} ASCII characters"
         ))),
     }
 }

@@ -1,5 +1,4 @@
-//! The paths of the interface with what each needs and what serves it: a route cannot be added without its right. A list beside the router, so that `openapi.json` is
-//! compared with what is really there. Leaves to others: what the handlers do.
+//! A router builder that requires a permission for every route.
 
 use axum::Router;
 use axum::extract::Request;
@@ -10,17 +9,16 @@ use axum::routing::{MethodRouter, delete, get, post};
 use super::{Context, gate};
 use crate::access::Need;
 
-/// Paths that are added one by one.
+/// A set of routes.
 pub(super) struct Routes {
     router: Router<Context>,
-    /// Whether there are rules of who may do what. Without, no request is held up by a look at them.
+    /// Whether the node has access rules. If not, the authorization layer is omitted.
     has_rules: bool,
     #[cfg(test)]
     pub(super) all: Vec<(&'static str, &'static str)>,
 }
 
 impl Routes {
-    /// None yet.
     pub(super) fn new(has_rules: bool) -> Routes {
         Routes {
             router: Router::new(),
@@ -30,7 +28,7 @@ impl Routes {
         }
     }
 
-    /// `GET` of a path.
+    /// Adds a `GET` route.
     pub(super) fn get<T: 'static>(
         self,
         path: &'static str,
@@ -40,7 +38,7 @@ impl Routes {
         self.with("get", path, need, get(by))
     }
 
-    /// `POST` to a path.
+    /// Adds a `POST` route.
     pub(super) fn post<T: 'static>(
         self,
         path: &'static str,
@@ -50,7 +48,7 @@ impl Routes {
         self.with("post", path, need, post(by))
     }
 
-    /// `DELETE` of a path.
+    /// Adds a `DELETE` route.
     pub(super) fn delete<T: 'static>(
         self,
         path: &'static str,
@@ -60,7 +58,7 @@ impl Routes {
         self.with("delete", path, need, delete(by))
     }
 
-    /// The router of all paths.
+    /// Returns the finished router.
     pub(super) fn router(self) -> Router<Context> {
         self.router
     }

@@ -1,4 +1,4 @@
-//! `/v1/schedules`: when the clock starts workers, and how operators steer that.
+//! `/v1/schedules`: lists, pauses, resumes, triggers and backfills schedules.
 
 use api::{BackfillRequest, MissedView, SchedulePage, ScheduleView, ScheduledRuns};
 use axum::Json;
@@ -22,7 +22,7 @@ pub(super) async fn list(
     }))
 }
 
-/// `POST /v1/schedules/{name}/pause`: its times start no runs.
+/// `POST /v1/schedules/{name}/pause`
 pub(super) async fn pause(
     State(context): State<Context>,
     place: Place,
@@ -30,7 +30,7 @@ pub(super) async fn pause(
     pause_or_resume(&context, &place, true).await
 }
 
-/// `POST /v1/schedules/{name}/resume`: they do again.
+/// `POST /v1/schedules/{name}/resume`
 pub(super) async fn resume(
     State(context): State<Context>,
     place: Place,
@@ -49,7 +49,7 @@ async fn pause_or_resume(
     Ok(Json(view(&door.schedule(&name).await?)))
 }
 
-/// `POST /v1/schedules/{name}/trigger`: a run now.
+/// `POST /v1/schedules/{name}/trigger`: starts a run now.
 pub(super) async fn trigger(
     State(context): State<Context>,
     place: Place,
@@ -59,7 +59,7 @@ pub(super) async fn trigger(
     Ok(runs(&door.trigger_schedule(&name).await?))
 }
 
-/// `POST /v1/schedules/{name}/backfill`: runs for times that are past.
+/// `POST /v1/schedules/{name}/backfill`: starts runs for past scheduled times.
 pub(super) async fn backfill(
     State(context): State<Context>,
     place: Place,

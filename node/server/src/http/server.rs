@@ -1,7 +1,7 @@
-//! Takes connections and serves them, until it is told to stop. The system's listener comes before it, the router after
-//! it. Guarantees: a client that sends nothing, or half of a request's head, is let go after a minute, and connections
-//! never take the files that the node itself needs. Leaves to others: what a request means (`door`), slow bodies
-//! (`request`).
+//! Accepts and serves HTTP connections until shutdown.
+//!
+//! A connection that sends no complete request header for a minute is closed. Connections use at most half of the
+//! process's file descriptors.
 
 use std::net::SocketAddr;
 use std::pin::pin;
@@ -20,26 +20,26 @@ use tokio::task::{JoinHandle, JoinSet};
 
 use super::encryption::{self, Encryption};
 
-/// How long a connection may be without a whole head of a request.
+/// The timeout for receiving a complete request header.
 const IDLE: Duration = Duration::from_secs(60);
-/// How long requests under way may take when the node stops; live streams never end by themselves.
+/// The grace period for in-flight requests at shutdown. Live streams would never finish.
 const STOP: Duration = Duration::from_secs(2);
-/// The pause after the system gave no connection, as when it has no files left.
+/// The delay after a failed `accept`, for example when file descriptors run out.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// A listener that serves until it is told to stop.
+/// A running HTTP server.
 pub struct Server {
-    /// Where it listens; the port is real also where 0 was asked for.
+    /// The bound address, with the actual port if 0 was requested.
     pub address: SocketAddr,
     stop: watch::Sender<bool>,
     task: JoinHandle<()>,
 }
 
 impl Server {
-    /// Serves a router at a listener that is already bound.
+    /// Serves a router on a bound listener.
     ///
     /// # Errors
-    /// The listener has no address.
+    /// If the listener's address cannot be read.
     pub(super) fn serve(
         listener: TcpListener,
         router: Router,
@@ -55,7 +55,7 @@ impl Server {
         })
     }
 
-    /// Lets requests that are under way finish, for a moment, then stops.
+    /// Stops after a short grace period for in-flight requests.
     pub async fn stop(self) {
         self.stop.send_replace(true);
         let mut task = self.task;
@@ -64,15 +64,15 @@ impl Server {
         }
     }
 
-    /// Stops at once; requests under way are not answered.
+    /// Stops immediately, dropping in-flight requests.
     pub async fn abort(self) {
         self.task.abort();
-        // It was aborted, which is the error that it ends with.
+        // The only possible error is the abort itself.
         let _ = self.task.await;
     }
 }
 
-/// What a connection is served with.
+/// The router and TLS configuration for a connection.
 type Service = (Router, Option<Arc<Encryption>>);
 
 async fn accept(listener: TcpListener, service: Service, mut stopped: watch::Receiver<bool>) {
@@ -97,7 +97,7 @@ async fn accept(listener: TcpListener, service: Service, mut stopped: watch::Rec
                 });
             }
             Err(error) => {
-                tracing::warn!(%error, "the system gives no connection; trying again");
+                tracing::warn!(%error, "cannot accept a connection; retrying");
                 tokio::time::sleep(PAUSE).await;
             }
         }
@@ -106,13 +106,13 @@ async fn accept(listener: TcpListener, service: Service, mut stopped: watch::Rec
     while connections.join_next().await.is_some() {}
 }
 
-/// Waits until the server is told to stop.
+/// Waits for the stop signal.
 async fn told(stopped: &mut watch::Receiver<bool>) {
     // An error means that the server was dropped, which stops it as well.
     let _ = stopped.wait_for(|stopped| *stopped).await;
 }
 
-/// Half of the files that the process may open: logs, stores and connections to other nodes need the rest.
+/// Returns half of the file descriptor limit. The log, stores and peer connections need the rest.
 fn connections_max() -> usize {
     let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
     usize::try_from(files / 2)
@@ -122,7 +122,7 @@ fn connections_max() -> usize {
 
 async fn serve(stream: TcpStream, (router, encryption): Service, stopped: watch::Receiver<bool>) {
     if let Err(error) = stream.set_nodelay(true) {
-        tracing::debug!(%error, "cannot send small answers at once");
+        tracing::debug!(%error, "cannot set TCP_NODELAY");
     }
     let acceptor = encryption
         .as_ref()
@@ -138,11 +138,11 @@ async fn serve(stream: TcpStream, (router, encryption): Service, stopped: watch:
             };
             answer(stream, router, stopped).await;
         }
-        Err(error) => tracing::debug!(%error, "a connection was not encrypted"),
+        Err(error) => tracing::debug!(%error, "TLS handshake failed"),
     }
 }
 
-/// Answers the requests of a connection.
+/// Serves the requests of a connection.
 async fn answer<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     stream: S,
     router: Router,
@@ -161,6 +161,6 @@ async fn answer<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
         }
     };
     if let Err(error) = served {
-        tracing::debug!(%error, "a connection ended");
+        tracing::debug!(%error, "connection closed with an error");
     }
 }

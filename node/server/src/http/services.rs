@@ -1,4 +1,4 @@
-//! `/v1/services`: the services that scripts name, their subjects, and who listens there.
+//! `/v1/services`: lists the services that scripts use, with their subjects and subscribers.
 
 use api::ServicePage;
 use axum::Json;

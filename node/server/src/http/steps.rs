@@ -1,6 +1,4 @@
-//! `…/{key}/steps/{when}`: one step with all that its turn did; `…/{key}/search`: the step that an expression is about.
-//!
-//! Before it: `debug`. After it: `door::inside`. Guarantees: each answer comes within seconds. Leaves to others: going on.
+//! The routes behind `troupe debug`: `…/steps/{when}` traces one step, and `…/search` finds a step by an expression.
 
 use api::{CommandView, FoundView, JsonText, SentView, StepView, TurnView};
 use axum::Json;
@@ -15,7 +13,7 @@ use super::views::line;
 use super::{Context, views};
 use crate::door::{DoorError, Find, Found, Lens, Moment};
 
-/// Bytes of states inside a turn that are shown.
+/// The maximum total size of the intermediate states in a turn trace.
 const INSIDE_BYTES: usize = 1 << 20;
 
 /// `GET …/steps/{when}`
@@ -92,7 +90,7 @@ fn turn(inside: &Inside) -> TurnView {
     }
 }
 
-/// The commands line by line, with the states that they left where those are not too large.
+/// Returns the executed commands, merged by line, with their resulting states up to the size limit.
 fn commands(inside: &Inside) -> Vec<CommandView> {
     let (mut left, mut before) = (INSIDE_BYTES, &inside.before);
     let mut commands: Vec<CommandView> = Vec::new();

@@ -1,4 +1,4 @@
-//! `GET /v1/messages/{id}` and `…/trace`: what became of a message, and the causal tree of its story.
+//! `GET /v1/messages/{id}` and `…/trace`: the status of a message and the causal tree of its story.
 
 use api::{MessageView, Outcome, StoryMessage, StoryView};
 use axum::Json;
@@ -13,7 +13,7 @@ use super::request::{Parameters, Place, WaitName, WaitParameter};
 use super::{Context, problems, views};
 use crate::door::{DoorError, Known, Replied, Story};
 
-/// `GET /v1/messages/{id}`: with `?wait=` it waits for more than what is known now.
+/// `GET /v1/messages/{id}`: returns the status of a message, optionally after waiting (`?wait=`).
 pub(super) async fn message(
     State(context): State<Context>,
     place: Place,
@@ -23,7 +23,7 @@ pub(super) async fn message(
     let id = message_id(&place)?;
     let known = context.door()?.message(id).await?;
     let known = known.filter(|known| is_in(&place, known));
-    // Ids are no secrets: histories show those of other workers' messages as causes.
+    // Ids are not secret: histories show the ids of other workers' messages as causes.
     if let Some(known) = &known
         && let Err(problem) = caller.require_outcome(&known.record.to)
     {
@@ -46,13 +46,13 @@ async fn outcome(
         let to = known.record.to.clone();
         match door.reply_to(id, to, None).await? {
             Some(Replied::Value(body)) => reply = Some(views::value(&body)?),
-            // What became of the message says why.
+            // The outcome explains why there is no reply.
             Some(Replied::Never(outcome)) => return Ok(Json(never(id, outcome))),
             None => {}
         }
     }
     let (known, outcome) = match known {
-        // It may have come further meanwhile.
+        // The reply was already awaited above.
         Some(known) if wait.wait == WaitName::Reply => (Some(known), None),
         Some(known) => match door.wait_for(wait.wait.into(), &known).await? {
             Some(outcome) => (door.message(id).await?.or(Some(known)), Some(outcome)),
@@ -78,7 +78,7 @@ async fn outcome(
     }))
 }
 
-/// A message to which there will be no reply.
+/// Returns the view of a message that will never get a reply.
 fn never(id: MessageId, outcome: Outcome) -> MessageView {
     MessageView {
         id: id.to_string(),
@@ -99,7 +99,7 @@ pub(super) async fn trace(
     let is_here = |story: &Story| story.messages.iter().any(|known| is_in(&place, known));
     let story = story.filter(is_here).ok_or_else(|| {
         DoorError::NotFound(format!(
-            "no shard knows a message {id}, or its history is gone"
+            "message {id} is unknown or its history is no longer retained"
         ))
     })?;
     let mut messages: Vec<StoryMessage> = Vec::new();
@@ -124,7 +124,7 @@ pub(super) async fn trace(
     }))
 }
 
-/// Whether a message belongs to the namespace of the path: its id alone opens no other one.
+/// Returns whether a message belongs to the path's namespace. Knowing an id grants no access to other namespaces.
 fn is_in(place: &Place, known: &Known) -> bool {
     known.record.to.namespace().as_str() == place.namespace()
 }
@@ -136,5 +136,5 @@ fn shown(context: &Context, known: &Known) -> StoryMessage {
 fn message_id(place: &Place) -> Result<MessageId, DoorError> {
     let text = place.get("id");
     text.parse()
-        .map_err(|error| DoorError::BadRequest(format!("`{text}` is no message id: {error}")))
+        .map_err(|error| DoorError::BadRequest(format!("invalid message id `{text}`: {error}")))
 }

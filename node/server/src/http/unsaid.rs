@@ -1,14 +1,13 @@
-//! What JSON cannot say of a value: `NaN` and the infinities, which become `null`. Comes beside the JSON of a
-//! state, so that who reads it is not misled.
+//! Reports `NaN` and infinite numbers in a value, because JSON shows them as `null`.
 
 use vm::Data;
 
-/// Remarks about one value at most: a long array of them says no more.
+/// The maximum number of remarks per response.
 const REMARKS_MAX: usize = 8;
 
-/// Adds a remark for each number of a value that JSON has no form for, with its place.
+/// Adds a remark with the path of each non-finite number in `data`.
 pub(super) fn collect(data: &Data, place: &str, remarks: &mut Vec<String>) {
-    // Most values have none, and places cost more than the look.
+    // Check first: most values have none, and building paths is expensive.
     if is_unsaid(data) {
         name_each(data, place, remarks);
     }
@@ -31,7 +30,7 @@ fn is_unsaid(data: &Data) -> bool {
 }
 
 fn name_each(data: &Data, place: &str, remarks: &mut Vec<String>) {
-    // An explicit stack: a value may be deeper than the program's own.
+    // Use an explicit stack, because deep values could overflow the call stack.
     let mut open = vec![(data, place.to_owned())];
     while let Some((data, place)) = open.pop() {
         if remarks.len() == REMARKS_MAX {
@@ -41,7 +40,7 @@ fn name_each(data: &Data, place: &str, remarks: &mut Vec<String>) {
         match data {
             Data::Number(number) if !number.is_finite() => {
                 remarks.push(format!(
-                    "{place} is {}, which JSON has no form for",
+                    "{place} is {}, which JSON cannot represent",
                     name(*number)
                 ));
             }
@@ -86,8 +85,8 @@ mod tests {
         assert_eq!(
             remarks,
             [
-                "state[1] is Infinity, which JSON has no form for",
-                "state[2] is NaN, which JSON has no form for"
+                "state[1] is Infinity, which JSON cannot represent",
+                "state[2] is NaN, which JSON cannot represent"
             ]
         );
         let many = Data::array(vec![number(f64::NAN); 100]).unwrap();

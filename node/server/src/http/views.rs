@@ -1,4 +1,4 @@
-//! From records of the log to bodies of the HTTP interface. Comes after a read; before the JSON.
+//! Converts stored records to the types of the HTTP API.
 
 use api::{
     Accept, ChangedStates, ErrorView, HistoryEvent, InstanceSummary, InstanceView, JsonText,
@@ -18,30 +18,30 @@ use vm::text::Text;
 
 use crate::door::{About, DoorError, Known, Migration, Shown};
 
-/// A logged value as JSON.
+/// Converts a stored value to JSON.
 pub fn value(body: &Body) -> Result<JsonText, DoorError> {
     data(body).map(|data| JsonText::of(data.to_json()))
 }
 
-/// A logged value.
+/// Decodes a stored value.
 pub(super) fn data(body: &Body) -> Result<Data, DoorError> {
     body.data().map_err(|error| DoorError::Unavailable {
-        detail: format!("a logged value cannot be read: {error}"),
+        detail: format!("cannot decode a stored value: {error}"),
         unknown: false,
     })
 }
 
-/// The key of an instance; a view always has one.
+/// Returns the key of an instance address.
 fn key(address: &transport::Address) -> String {
     address.key().unwrap_or("default").to_owned()
 }
 
-/// What an instance does, or how it ended.
+/// Returns the public status of an instance.
 pub(super) fn status(instance: &Instance) -> String {
     seen_status(instance.standing().as_str(), instance.error.as_ref()).to_owned()
 }
 
-/// One instance, whole.
+/// Builds the detailed view of an instance.
 pub fn instance(
     shown: &Shown,
     about: About,
@@ -82,7 +82,7 @@ pub fn instance(
     })
 }
 
-/// Side effects that need attention.
+/// Converts an unresolved side effect.
 pub(super) fn unresolved(entry: &vm::Unresolved) -> UnresolvedView {
     UnresolvedView {
         kind: entry.kind.as_str().to_owned(),
@@ -92,7 +92,7 @@ pub(super) fn unresolved(entry: &vm::Unresolved) -> UnresolvedView {
     }
 }
 
-/// A line of a script.
+/// Converts a script location.
 pub(super) fn line(at: &Place) -> LineView {
     LineView {
         file: at.file.clone(),
@@ -102,7 +102,7 @@ pub(super) fn line(at: &Place) -> LineView {
     }
 }
 
-/// What a reactive function came to.
+/// Converts the result of a reactive function.
 pub fn reactive(source: &transport::Address, shown: &Data) -> ReactiveView {
     let said = |name| said(shown, name).map(|data| JsonText::of(data.to_json()));
     let sources = shown.property("sources").and_then(Data::as_array);
@@ -115,7 +115,7 @@ pub fn reactive(source: &transport::Address, shown: &Data) -> ReactiveView {
     }
 }
 
-/// A property that has a value.
+/// Returns a property unless it is missing or `undefined`.
 pub(super) fn said<'a>(shown: &'a Data, name: &str) -> Option<&'a Data> {
     let found = shown.property(name);
     found.filter(|value| !matches!(value, Data::Undefined))
@@ -132,7 +132,7 @@ fn source_view(source: &Data) -> SourceView {
     }
 }
 
-/// What JSON cannot say of the state and the result.
+/// Lists the values in the state and result that JSON cannot represent.
 fn remarks(shown: &Shown) -> Result<Vec<String>, DoorError> {
     let mut remarks = Vec::new();
     let states = shown.state.iter().map(|body| ("state", body));
@@ -143,7 +143,7 @@ fn remarks(shown: &Shown) -> Result<Vec<String>, DoorError> {
     Ok(remarks)
 }
 
-/// One line of a list.
+/// Builds the list entry of an instance.
 pub fn summary(instance: &Instance, shard: ShardId) -> InstanceSummary {
     InstanceSummary {
         name: instance.address.name().to_owned(),
@@ -154,7 +154,7 @@ pub fn summary(instance: &Instance, shard: ShardId) -> InstanceSummary {
     }
 }
 
-/// What became of the running instances of a worker.
+/// Converts the migration result of a worker.
 pub fn migrated(migration: Migration) -> MigratedView {
     let waits = migration.waits.into_iter().map(|wait| {
         let judged = wait.judged;
@@ -184,7 +184,7 @@ pub fn migrated(migration: Migration) -> MigratedView {
     }
 }
 
-/// What is right although it looks like a mistake.
+/// Converts the overridden migration checks.
 #[must_use]
 pub fn accepted(words: &[Accept]) -> Accepted {
     Accepted {
@@ -197,7 +197,7 @@ pub fn accepted(words: &[Accept]) -> Accepted {
     }
 }
 
-/// A script's error.
+/// Converts a script error.
 pub fn failure(failure: &Failure) -> ErrorView {
     let frame = |line: &cluster::record::StackLine| StackFrame {
         function: line.function.clone(),
@@ -214,7 +214,7 @@ pub fn failure(failure: &Failure) -> ErrorView {
     }
 }
 
-/// One step of history.
+/// Converts a history step.
 pub fn event(step: u64, record: &HistoryRecord) -> Result<HistoryEvent, DoorError> {
     let (input, from, message) = match &record.input {
         TurnInput::Start { config, .. } => ("start", None, Some(value(config)?)),
@@ -265,7 +265,7 @@ pub fn event(step: u64, record: &HistoryRecord) -> Result<HistoryEvent, DoorErro
     })
 }
 
-/// The name of a turn's outcome, and its error.
+/// Returns the public name of a turn's outcome, and its error.
 pub fn turn_outcome(outcome: &TurnOutcome) -> (&'static str, Option<&Failure>) {
     match outcome {
         TurnOutcome::Waiting => ("taken", None),
@@ -279,7 +279,7 @@ pub fn turn_outcome(outcome: &TurnOutcome) -> (&'static str, Option<&Failure>) {
     }
 }
 
-/// One message that an instance put out.
+/// Converts an outbox message.
 pub fn output(
     number: u64,
     record: &OutputRecord,
@@ -293,7 +293,7 @@ pub fn output(
     })
 }
 
-/// One message of a story.
+/// Converts a message of a story.
 pub fn story_message(known: &Known, node: Option<String>) -> StoryMessage {
     let record = &known.record;
     let (step, outcome) = fate(&record.fate);
@@ -330,7 +330,7 @@ fn fate(fate: &MessageFate) -> (Option<u64>, &'static str) {
     }
 }
 
-/// What became of a message that an instance has left in its mailbox for a later wait.
+/// Returns the outcome of a message that the instance left in its mailbox for a later wait.
 pub fn kept() -> Outcome {
     Outcome {
         status: "kept".to_owned(),
@@ -340,7 +340,7 @@ pub fn kept() -> Outcome {
     }
 }
 
-/// What became of a message, for `?wait=turn`; none while that is not known.
+/// Converts a message's fate to an outcome; `None` while the message is pending.
 pub fn outcome_of(fate: &MessageFate) -> Option<Outcome> {
     let plain = |status: &str| Outcome {
         status: status.to_owned(),

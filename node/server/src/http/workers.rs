@@ -46,7 +46,7 @@ pub(super) async fn kill(State(context): State<Context>, place: Place) -> Answer
 async fn act(context: &Context, place: &Place, action: WorkerAction) -> Answer {
     let door = Arc::clone(context.door()?);
     let name = door.address(place.namespace(), place.get("name"), None)?;
-    // In a task of its own, so that a client that disconnects does not leave it half done.
+    // Run in a separate task, so that a client disconnect does not interrupt the operation.
     let task = tokio::spawn(async move { door.act_on_worker(&name, action).await });
     let finished = task.await.map_err(|error| DoorError::Unavailable {
         detail: format!("the operation was interrupted: {error}"),

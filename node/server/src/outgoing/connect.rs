@@ -1,6 +1,7 @@
-//! Connections to servers: TCP, with TLS for `https`. Comes after the host was found to be allowed; before
-//! HTTP. Guarantees: a certificate is checked against the host's name and the roots that this machine trusts
-//! (`SSL_CERT_FILE` names others). Leaves to others: deadlines.
+//! Opens outgoing TCP and TLS connections.
+//!
+//! Server certificates are verified against the host name and the system's root certificates, which `SSL_CERT_FILE`
+//! overrides.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
@@ -17,7 +18,7 @@ use url::Url;
 
 use crate::access::Addresses;
 
-/// A connection that is open.
+/// An open connection.
 pub(super) enum Connection {
     /// Without TLS.
     Plain(TokioIo<TcpStream>),
@@ -25,16 +26,16 @@ pub(super) enum Connection {
     Secure(TokioIo<Box<TlsStream<TcpStream>>>),
 }
 
-/// How servers prove who they are. The roots are read when they are first needed.
+/// The TLS client configuration. Root certificates are loaded on first use.
 pub(super) struct Tls(OnceLock<Result<TlsConnector, String>>);
 
 impl Tls {
-    /// Trusts what this machine trusts.
+    /// Trusts the system's root certificates.
     pub(super) fn of_machine() -> Tls {
         Tls(OnceLock::new())
     }
 
-    /// Trusts these roots alone.
+    /// Trusts only `roots`.
     #[cfg(test)]
     pub(super) fn of_roots(roots: RootCertStore) -> Tls {
         Tls(OnceLock::from(connector(roots)))
@@ -75,12 +76,12 @@ pub(super) async fn open(
     let failed = |error: &dyn std::fmt::Display| {
         HttpError::Unreachable(format!("cannot connect to {host}:{port}: {error}"))
     };
-    // An IPv6 address stands in brackets in a URL, and without them elsewhere.
+    // A URL encloses an IPv6 address in brackets; the resolver does not.
     let name = host
         .trim_start_matches('[')
         .trim_end_matches(']')
         .to_owned();
-    // The addresses that are checked are those that are connected to.
+    // Resolve once and connect to the checked addresses, which prevents DNS rebinding.
     let found = tokio::net::lookup_host((name.as_str(), port)).await;
     let found: Vec<SocketAddr> = found.map_err(|error| failed(&error))?.collect();
     let allowed = found.iter().copied();

@@ -1,7 +1,7 @@
-//! The HTTP client of workers: what the built-in service `Http` asks goes out here. Comes after the leader's
-//! driver; before servers outside. Guarantees: no connection to a host that nobody allowed, also
-//! not by a redirect; everything within one deadline; no more of a response than may be kept. Leaves to
-//! others: requests as messages (`cluster-raft`), trying again (workers).
+//! The HTTP client behind the built-in `Http` service.
+//!
+//! It connects only to allowed hosts, including after redirects. One deadline covers the whole exchange, and the
+//! response size is bounded. Scripts can see its error messages.
 
 mod connect;
 mod outside;
@@ -25,10 +25,10 @@ use crate::access::hosts::host_and_port;
 use connect::{Connection, Tls};
 pub use outside::Outside;
 
-/// How this client calls itself.
+/// The default `User-Agent` header.
 const USER_AGENT: &str = concat!("troupe/", env!("CARGO_PKG_VERSION"));
 
-/// Makes requests to hosts that are allowed, each on a connection of its own.
+/// An HTTP client that opens a new connection for each request.
 pub struct OutgoingClient {
     outside: Arc<Outside>,
     tls: Tls,
@@ -36,8 +36,8 @@ pub struct OutgoingClient {
 }
 
 impl OutgoingClient {
-    /// A client that speaks to the hosts that are allowed, and trusts the certificates that this machine trusts.
-    /// `public_url` is where these reach the cluster.
+    /// Creates a client that trusts the system's root certificates. `public_url` is the address at which external
+    /// servers reach the cluster.
     #[must_use]
     pub fn new(outside: Arc<Outside>, public_url: String) -> OutgoingClient {
         OutgoingClient {
@@ -47,7 +47,7 @@ impl OutgoingClient {
         }
     }
 
-    /// Follows redirects up to the last response.
+    /// Sends a request and follows its redirects.
     async fn exchange(&self, request: &HttpRequest) -> Result<HttpResponse, HttpError> {
         let mut url = redirect::parse(&request.url)?;
         let mut hop = redirect::Hop::first(request)?;
@@ -72,7 +72,7 @@ impl OutgoingClient {
         }
     }
 
-    /// Adds the headers with secrets, and gives the texts of these.
+    /// Adds the secret headers and returns the secret values, for redaction.
     fn secrets(
         &self,
         request: &HttpRequest,
@@ -89,7 +89,7 @@ impl OutgoingClient {
         Ok(texts)
     }
 
-    /// One request and the head of its response.
+    /// Sends one request and waits for the response headers.
     async fn one(
         &self,
         url: &Url,
@@ -138,7 +138,7 @@ fn broken(url: &Url, error: &dyn std::error::Error) -> HttpError {
     HttpError::Connection(text)
 }
 
-/// The request as it goes over the connection.
+/// Builds the request for one hop.
 fn message(url: &Url, hop: &redirect::Hop) -> Result<Request<Full<Bytes>>, HttpError> {
     let unusable = |error: &dyn std::fmt::Display| HttpError::Request(error.to_string());
     let mut target = url.path().to_owned();
@@ -154,7 +154,7 @@ fn message(url: &Url, hop: &redirect::Hop) -> Result<Request<Full<Bytes>>, HttpE
     if !hop.headers.iter().any(|(name, _)| name == "user-agent") {
         builder = builder.header("user-agent", USER_AGENT);
     }
-    // Some servers answer 411 if a method that expects a body has no length, and hyper omits a length of zero.
+    // Some servers return 411 if a method that expects a body has no length, and hyper omits a length of zero.
     if hop.body.is_empty() && [Method::POST, Method::PUT, Method::PATCH].contains(&hop.method) {
         builder = builder.header("content-length", "0");
     }
@@ -166,7 +166,7 @@ fn message(url: &Url, hop: &redirect::Hop) -> Result<Request<Full<Bytes>>, HttpE
         .map_err(|error| unusable(&error))
 }
 
-/// The whole response, where it is not too large.
+/// Reads a response whose body has at most `max` bytes.
 async fn read(
     url: &Url,
     response: Response<Incoming>,
@@ -205,7 +205,7 @@ fn header_name(name: &str) -> Result<HeaderName, HttpError> {
         .map_err(|_| HttpError::Request(format!("`{name}` is no name of a header")))
 }
 
-/// Headers and method in the types of the protocol, or why they cannot be.
+/// Validates and converts the method and headers.
 fn typed(request: &HttpRequest) -> Result<(Method, Vec<(HeaderName, HeaderValue)>), HttpError> {
     let method = Method::from_bytes(request.method.as_bytes());
     let method = method

@@ -1,6 +1,6 @@
-//! What workers reach outside: hosts, subjects of the bus, and the secrets that go to a host. Comes after the settings and
-//! `access.toml`; asked before each request and each redirect. Guarantees: a secret goes to its own hosts only, and
-//! encrypted. Leaves to others: connections.
+//! Enforces which hosts, subjects and secrets workers may use.
+//!
+//! A secret is sent only to its own hosts, and only over HTTPS or to the local machine.
 
 use std::sync::Arc;
 
@@ -14,21 +14,21 @@ use vm::options::Subscription;
 use crate::access::hosts::host_and_port;
 use crate::access::{Access, Addresses, AllowList, Reached};
 
-/// The rules of this node.
+/// The node's rules for outgoing traffic.
 pub struct Outside {
-    /// What the settings allow, where no namespace has a table of its own.
+    /// The hosts from `http_allow`, which apply if no namespace has a table.
     hosts: AllowList,
     access: Option<Arc<Access>>,
 }
 
 impl Outside {
-    /// What the settings allow, and the rules where the node has some.
+    /// Creates a policy from the `http_allow` setting and the access rules.
     #[must_use]
     pub fn new(hosts: AllowList, access: Option<Arc<Access>>) -> Outside {
         Outside { hosts, access }
     }
 
-    /// To which addresses the host of a URL may lead.
+    /// Checks that a URL's host is allowed, and returns the addresses to which it may resolve.
     pub(super) fn check(&self, namespace: &Namespace, url: &Url) -> Result<Addresses, HttpError> {
         let host = || host_and_port(url);
         match self.ruled(namespace, |reached| reached.http.allows(url)) {
@@ -36,7 +36,7 @@ impl Outside {
                 namespace: namespace.to_string(),
                 host: host(),
             }),
-            // The settings are about names alone.
+            // `http_allow` restricts names only, not the addresses they resolve to.
             None => match self.hosts.allows(url) {
                 Some(_) => Ok(Addresses::Any),
                 None => Err(HttpError::NotAllowed { host: host() }),
@@ -44,7 +44,7 @@ impl Outside {
         }
     }
 
-    /// The text of a header with a secret.
+    /// Resolves a secret header for a request to `url`.
     pub(super) fn secret(
         &self,
         namespace: &Namespace,
@@ -77,7 +77,7 @@ impl Outside {
         Ok(Secret { text, value })
     }
 
-    /// Whether workers of a namespace may hear it.
+    /// Returns whether a namespace's workers may use a subscription.
     #[must_use]
     pub fn hears(&self, namespace: &Namespace, wanted: &Subscription) -> bool {
         let allowed = self.ruled(namespace, |reached| match wanted {
@@ -87,16 +87,16 @@ impl Outside {
         allowed.unwrap_or(true)
     }
 
-    /// What the rules say of a namespace; none where the settings of the node hold.
+    /// Applies `check` to a namespace's policy; `None` if the node's settings apply instead.
     fn ruled<T>(&self, namespace: &Namespace, say: impl FnOnce(&Reached) -> T) -> Option<T> {
         let rules = self.access.as_ref()?.rules();
         rules.reached(namespace.as_str()).map(say)
     }
 }
 
-/// A secret on its way.
+/// A resolved secret.
 pub(super) struct Secret {
-    /// By which it is found where an answer repeats it.
+    /// The raw value, for redacting the response.
     pub(super) text: String,
     /// The header's value.
     pub(super) value: HeaderValue,

@@ -1,7 +1,7 @@
-//! What a redirect makes of a request. Comes after a response; before the next request. Guarantees: as the
-//! Fetch standard has it, a redirected `POST` becomes a `GET` (303, and 301 and 302 by custom), 307 and 308
-//! repeat it; a header that a script has set does not go to another origin, since it may prove who the sender is. Leaves to others: whether the host
-//! is allowed, how many are followed.
+//! Derives the next request from a redirect response.
+//!
+//! As in the Fetch standard, 303 changes the method to `GET`, 301 and 302 do so for a `POST`, and 307 and 308 repeat
+//! the request. Headers that may carry credentials are not sent to another origin.
 
 use bytes::Bytes;
 use cluster_raft::http::{HttpError, HttpRequest};
@@ -10,7 +10,7 @@ use hyper::header::{HeaderName, HeaderValue};
 use hyper::{Method, Response, StatusCode};
 use url::Url;
 
-/// Headers that may go to another origin: what the request is, and what the runtime adds.
+/// The headers that may be sent to another origin.
 const PUBLIC: [&str; 8] = [
     "accept",
     "accept-language",
@@ -22,7 +22,7 @@ const PUBLIC: [&str; 8] = [
     "user-agent",
 ];
 
-/// What is sent to one URL.
+/// One request in a chain of redirects.
 #[derive(Clone, Debug)]
 pub(super) struct Hop {
     pub(super) method: Method,
@@ -31,7 +31,7 @@ pub(super) struct Hop {
 }
 
 impl Hop {
-    /// As it was asked for.
+    /// Returns the original request.
     pub(super) fn first(request: &HttpRequest) -> Result<Hop, HttpError> {
         let (method, headers) = super::typed(request)?;
         Ok(Hop {
@@ -41,7 +41,7 @@ impl Hop {
         })
     }
 
-    /// After a redirect of this status.
+    /// Returns the request that follows a redirect with this status.
     pub(super) fn redirected(mut self, from: &Url, to: &Url, status: StatusCode) -> Hop {
         let is_post = self.method == Method::POST;
         let is_read = matches!(self.method, Method::GET | Method::HEAD);
@@ -64,7 +64,7 @@ impl Hop {
     }
 }
 
-/// A URL that this client can use.
+/// Parses and validates a request URL.
 pub(super) fn parse(text: &str) -> Result<Url, HttpError> {
     let url = Url::parse(text)
         .map_err(|error| HttpError::Request(format!("`{text}` is no absolute URL: {error}")))?;
@@ -84,7 +84,7 @@ fn usable(mut url: Url) -> Result<Url, String> {
     Ok(url)
 }
 
-/// Where a response sends its reader; none where it is the last.
+/// Returns the redirect target of a response, if any.
 pub(super) fn next(from: &Url, response: &Response<Incoming>) -> Result<Option<Url>, HttpError> {
     if !matches!(response.status().as_u16(), 301 | 302 | 303 | 307 | 308) {
         return Ok(None);

@@ -1,13 +1,12 @@
-//! Hides secrets where an answer repeats them, so that they enter no state, history or log. Comes after the response; before
-//! the worker. Leaves to others: which secrets were sent.
+//! Redacts secrets that a response echoes, so that they never enter state, history or logs.
 
 use bytes::Bytes;
 use cluster_raft::http::HttpResponse;
 
-/// What stands where a secret stood.
+/// The replacement for a secret.
 const HIDDEN: &str = "[secret]";
 
-/// The response without these texts.
+/// Replaces every occurrence of `secrets` in a response.
 pub(super) fn hidden(mut response: HttpResponse, secrets: &[String]) -> HttpResponse {
     for secret in secrets.iter().filter(|secret| !secret.is_empty()) {
         response.url = response.url.replace(secret, HIDDEN);

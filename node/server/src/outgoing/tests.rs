@@ -1,4 +1,4 @@
-//! Requests to real servers on this machine.
+//! Tests of the HTTP client against local servers.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ use cluster_raft::http::SecretHeader;
 use super::*;
 use crate::access::{Access, AllowList};
 
-/// Says what it was asked.
+/// Echoes the request.
 async fn echo(method: Method, uri: Uri, headers: HeaderMap, body: String) -> impl IntoResponse {
     let of = |name: &str| headers.get(name).map(|value| value.to_str().unwrap());
     let agent = of("user-agent").unwrap_or("-");
@@ -236,7 +236,7 @@ async fn what_cannot_be_asked_is_said() {
     assert_eq!(error.code(), "E-http-connection");
 }
 
-/// A server that speaks TLS and answers one request `secure`.
+/// Starts a TLS server that responds to every request with `secure`.
 async fn secure_server(key: &CertifiedKey<rcgen::KeyPair>) -> SocketAddr {
     let private = PrivateKeyDer::try_from(key.signing_key.serialize_der()).unwrap();
     let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
@@ -299,7 +299,7 @@ async fn https_is_spoken_with_servers_that_prove_their_name() {
     assert!(error.to_string().contains("certificate"), "{error}");
 }
 
-/// A client of a node whose folder has these rules, and a secret `bank`.
+/// Returns a client with these access rules and a secret named `bank`.
 fn ruled(folder: &tempfile::TempDir, rules: &str) -> OutgoingClient {
     std::fs::write(folder.path().join("access.toml"), rules).unwrap();
     std::fs::write(folder.path().join("bank"), "s3cret-text\n").unwrap();

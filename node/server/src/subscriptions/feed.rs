@@ -1,6 +1,6 @@
-//! Takes messages of the bus to a worker: from a subject, or as a stream delivers them. The bus comes before
-//! it, the door after it. Guarantees: messages are handed to the door in the order in which they came; what
-//! cannot be a message is told and counted. Leaves to others: acknowledging (`jetstream`).
+//! Delivers messages from a NATS subject or stream to a worker through the gateway.
+//!
+//! Messages are submitted in the order in which they arrive. Rejected ones are logged and counted.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,14 +11,13 @@ use transport::{Address, BusMessage, Pattern, SubscribeOptions};
 use super::standing::Standing;
 use crate::door::{Delivery, Door, DoorError, SendCall, Wait};
 
-/// Messages of one subscription that are on their way into the log at a time.
+/// The maximum number of uncommitted messages per subscription.
 pub(super) const IN_FLIGHT: usize = 64;
 
-/// The pause before a subscription that failed is tried again.
+/// The delay before a failed subscription is retried.
 pub(super) const PAUSE: Duration = Duration::from_secs(1);
 
-/// Hears a subject for a worker, until the task is aborted. All nodes of a cluster that hear it for the same
-/// worker at a time share its messages.
+/// Consumes a subject for a worker until the task is aborted. Nodes that do so at the same time share a queue group.
 pub(super) async fn hear(door: Arc<Door>, name: Address, subject: String, standing: Arc<Standing>) {
     let pattern = match Pattern::new(&subject) {
         Ok(pattern) => pattern,
@@ -37,7 +36,7 @@ pub(super) async fn hear(door: Arc<Door>, name: Address, subject: String, standi
                             door.count_heard_refused();
                             tracing::warn!(
                                 worker = %name, subject = %message.subject, %error,
-                                "a message of the bus did not reach the worker"
+                                "cannot deliver a subscription message to the worker"
                             );
                         }
                     }
@@ -50,7 +49,7 @@ pub(super) async fn hear(door: Arc<Door>, name: Address, subject: String, standi
     }
 }
 
-/// Hands one message to the door; returns when it is committed.
+/// Sends one message through the gateway and waits for the commit.
 pub(super) async fn deliver(
     door: &Door,
     name: &Address,
@@ -72,8 +71,10 @@ pub(super) async fn deliver(
     door.send(&call).await.map(|_| ())
 }
 
-/// The value of a payload: JSON, or else the text. Whether it is too large is the door's to say. Who published it hears
-/// nothing and cannot correct it, so long ids become strings, and keys may begin with `$`.
+/// Parses a payload as JSON, or else as a string.
+///
+/// The publisher gets no response and cannot correct the payload, so parsing is lenient: long integer ids become
+/// strings, and keys may start with `$`.
 fn body(door: &Door, payload: &[u8]) -> Result<vm::Data, DoorError> {
     let text = vm::data::decode_text(payload);
     let text = text.map_err(|error| DoorError::BadBody(error.to_string()))?;

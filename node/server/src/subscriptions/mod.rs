@@ -1,9 +1,7 @@
-//! What workers hear on the bus: the option `subscribe` of `act`. The leader of the shard at home of a
-//! worker's name listens for it; after it the door, like a client's message to the bare name.
-//! Guarantees: one node listens for a name at a time, and where two do for a moment, they share the
-//! messages; what was heard from a subject may be lost with the node (the bus promises no more), what a
-//! stream holds is heard once, because it is acknowledged after the commit and known by its number.
-//! Leaves to others: keys, runs, dead letters (the shard). `Subscriptions` says what hears nothing, and why.
+//! Implements the `subscribe` option, which delivers messages from a NATS subject or JetStream stream to a worker.
+//!
+//! The leader of the worker's home shard runs the subscription; two nodes that overlap briefly share its messages.
+//! Messages from a plain subject may be lost if the node fails. Each stream message is processed once.
 
 mod feed;
 mod jetstream;
@@ -22,11 +20,10 @@ use crate::door::Door;
 use crate::outgoing::Outside;
 pub use standing::{Subscriptions, Unheard};
 
-/// How often it is looked which names this node listens for: within this time after an election, somebody
-/// does.
+/// How often the set of subscriptions is reconciled. Bounds the gap after an election.
 const LOOK: Duration = Duration::from_millis(500);
 
-/// Listens for the workers whose names are at home in shards that this node leads, until it is aborted.
+/// Runs the subscriptions of the workers whose home shards this node leads, until the task is aborted.
 #[must_use]
 pub fn serve_subscriptions(door: &Arc<Door>, outside: &Arc<Outside>) -> JoinHandle<()> {
     let (door, outside) = (Arc::clone(door), Arc::clone(outside));
@@ -37,18 +34,18 @@ pub fn serve_subscriptions(door: &Arc<Door>, outside: &Arc<Outside>) -> JoinHand
             let state = Arc::clone(&system.borrow_and_update());
             adjust(&door, &outside, &state, &mut running);
             note_refusals(&door, &running);
-            // A change of the names at once, one of the leads soon.
+            // Deploys wake the loop immediately; leadership changes are polled.
             let _ = tokio::time::timeout(LOOK, system.changed()).await;
         }
     })
 }
 
-/// A subscription that is served here; dropping it ends that.
+/// A running subscription, which stops on drop.
 struct Running {
     door: Arc<Door>,
     name: Address,
     subscription: Subscription,
-    /// Whether the rules of its namespace allow it.
+    /// Whether the namespace's policy allows the subscription.
     is_allowed: bool,
     task: JoinHandle<()>,
 }
@@ -66,8 +63,8 @@ impl Running {
             _ if !is_allowed => tokio::spawn(async move {
                 let namespace = heard_by.namespace();
                 standing.hears_nothing(&format!(
-                    "workers of the namespace `{namespace}` may not listen to it; an administrator allows it with `bus` in \
-                     [namespace.{namespace}] of access.toml"
+                    "workers in namespace `{namespace}` may not subscribe to it; ask an administrator to add it \
+                     to `bus` in [namespace.{namespace}] of access.toml"
                 ));
                 std::future::pending::<()>().await;
             }),
@@ -95,7 +92,7 @@ impl Drop for Running {
     }
 }
 
-/// Starts and ends what has changed.
+/// Starts and stops subscriptions to match the system state.
 fn adjust(
     door: &Arc<Door>,
     outside: &Outside,
@@ -114,7 +111,7 @@ fn adjust(
         if wanted != Some(&served.subscription)
             && let Subscription::Stream(stream) = &served.subscription
         {
-            // Another program serves the name, which hears something else or nothing.
+            // The worker was undeployed or no longer subscribes to this stream.
             tokio::spawn(jetstream::forget(
                 Arc::clone(door),
                 name.clone(),
@@ -144,7 +141,7 @@ fn note_refusals(door: &Door, running: &BTreeMap<Address, Running>) {
     }
 }
 
-/// What the programs say that serve names now.
+/// Returns the subscriptions of all deployed workers.
 fn subscriptions(state: &SystemState) -> BTreeMap<Address, Subscription> {
     let mut found = BTreeMap::new();
     for ((namespace, name), active) in &state.names {

@@ -1,6 +1,6 @@
-//! Which subscriptions this node serves, and why some of them hear nothing: for `/readyz`, metrics and the log.
-//! The tasks that listen come before it; an operator after it. Guarantees: the log has one line for each change,
-//! however often something is tried. Leaves to others: trying again.
+//! Tracks the status of this node's subscriptions for `/readyz`, metrics and logs.
+//!
+//! Each change of status is logged once, however often a subscription is retried.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -9,7 +9,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use transport::Address;
 use vm::options::Subscription;
 
-const REFUSED: &str = "the NATS server refuses the subscription; it is retried until the permissions of this node's user allow it";
+const REFUSED: &str = "the NATS server rejects the subscription; it is retried until the permissions of this \
+                       node's user allow it";
 
 /// The subscriptions that a node serves.
 #[derive(Default)]
@@ -18,29 +19,29 @@ pub struct Subscriptions {
     renewed: AtomicU64,
 }
 
-/// How one of them stands.
+/// The status of one subscription.
 pub(super) struct Standing {
     worker: Address,
     source: String,
-    /// Why nothing is heard, where nothing is.
+    /// The reason, if the subscription is failing.
     silence: Mutex<Option<String>>,
-    /// Whether the NATS server refuses the subscription. The listener itself cannot tell.
+    /// Whether the NATS server rejects the subscription. The subscriber itself cannot detect this.
     is_refused: AtomicBool,
 }
 
-/// A subscription that hears nothing.
+/// A failing subscription.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unheard {
     /// The worker.
     pub worker: Address,
-    /// What it should hear, as in `subscribe`.
+    /// The value of the worker's `subscribe` option.
     pub source: String,
-    /// Why it does not.
+    /// The reason for the failure.
     pub reason: String,
 }
 
 impl Subscriptions {
-    /// Begins to serve what a worker hears.
+    /// Registers a worker's subscription.
     pub(super) fn begin(&self, worker: &Address, subscription: &Subscription) -> Arc<Standing> {
         let source = match subscription {
             Subscription::Subject(subject) => subject.clone(),
@@ -56,24 +57,24 @@ impl Subscriptions {
         standing
     }
 
-    /// Serves it no more.
+    /// Unregisters a worker's subscription.
     pub(super) fn end(&self, worker: &Address) {
         lock(&self.served).remove(worker);
     }
 
-    /// Records whether the NATS server refuses a worker's subscription.
+    /// Records whether the NATS server rejects a worker's subscription.
     pub(super) fn set_refused(&self, worker: &Address, is_refused: bool) {
         if let Some(standing) = lock(&self.served).get(worker) {
             standing.is_refused.store(is_refused, Ordering::Relaxed);
         }
     }
 
-    /// A consumer that was heard before is made again.
+    /// Counts a consumer that was lost and is being recreated.
     pub(super) fn count_renewed(&self) {
         self.renewed.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Those that hear nothing, by the names of their workers.
+    /// Returns the failing subscriptions, ordered by worker.
     #[must_use]
     pub fn unheard(&self) -> Vec<Unheard> {
         let served = lock(&self.served);
@@ -90,13 +91,13 @@ impl Subscriptions {
         unheard.collect()
     }
 
-    /// How many are served here.
+    /// Returns the number of subscriptions on this node.
     #[must_use]
     pub fn served(&self) -> u64 {
         lock(&self.served).len() as u64
     }
 
-    /// How often a consumer had to be made again.
+    /// Returns the number of recreated consumers.
     #[must_use]
     pub fn renewed(&self) -> u64 {
         self.renewed.load(Ordering::Relaxed)
@@ -104,18 +105,18 @@ impl Subscriptions {
 }
 
 impl Standing {
-    /// Messages come, or would come.
+    /// Marks the subscription as healthy.
     pub(super) fn hears(&self) {
         if lock(&self.silence).take().is_some() {
-            tracing::info!(worker = %self.worker, source = self.source, "the worker hears again");
+            tracing::info!(worker = %self.worker, source = self.source, "subscription recovered");
         }
     }
 
-    /// Nothing comes, for this reason.
+    /// Marks the subscription as failing.
     pub(super) fn hears_nothing(&self, reason: &str) {
         let mut silence = lock(&self.silence);
         if silence.as_deref() != Some(reason) {
-            tracing::warn!(worker = %self.worker, source = self.source, reason, "the worker hears nothing");
+            tracing::warn!(worker = %self.worker, source = self.source, reason, "subscription failed");
             *silence = Some(reason.to_owned());
         }
     }

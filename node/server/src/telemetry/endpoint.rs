@@ -1,19 +1,18 @@
-//! Where spans go, as people write it: `http://HOST:4317`, `https://HOST:4317`, or the bare host.
-//! Comes after the settings, before the exporter. Guarantees: an address that cannot be one is refused with
-//! the forms that can. Leaves to others: whether somebody listens there.
+//! Parses the OTLP endpoint setting: `http://HOST:4317`, `https://HOST:4317` or a bare host.
 
 use anyhow::{Context, ensure};
 use url::Url;
 
-/// The port of OTLP over gRPC, where a bare host names none.
+/// The default port of OTLP over gRPC.
 const PORT: u16 = 4317;
 
-/// The URL of an endpoint.
+/// Parses an endpoint into a URL.
 ///
 /// # Errors
-/// The text names no host, or a protocol that is not spoken.
+/// If it has no valid host or an unsupported scheme.
 pub(super) fn endpoint(text: &str) -> anyhow::Result<Url> {
-    const FORMS: &str = "an OTLP endpoint (gRPC) is http://HOST:4317, https://HOST:4317 or HOST";
+    const FORMS: &str =
+        "invalid OTLP (gRPC) endpoint; expected http://HOST:4317, https://HOST:4317 or HOST";
     let is_bare = !text.contains("://");
     let full = match is_bare {
         true => format!("http://{text}"),
@@ -21,7 +20,7 @@ pub(super) fn endpoint(text: &str) -> anyhow::Result<Url> {
     };
     let mut url = Url::parse(&full).context(FORMS)?;
     ensure!(matches!(url.scheme(), "http" | "https"), FORMS);
-    // What is written explicitly as port 80 is gone from the URL.
+    // Parsing drops an explicit port 80.
     if is_bare && url.port().is_none() && !text.trim_end_matches('/').ends_with(":80") {
         url.set_port(Some(PORT)).ok().context(FORMS)?;
     }

@@ -1,7 +1,7 @@
-//! Spans to an OTLP endpoint (gRPC), such as Jaeger. Takes finished hops from the door, the raft groups
-//! and their drivers; a task of its own sends them in batches. A queue that is full drops and counts:
-//! telemetry never blocks a turn. Ids are the hops' own, derived from message ids, which is why spans
-//! are made here and not by the SDK's tracer.
+//! Exports message spans in batches to an OTLP endpoint over gRPC.
+//!
+//! Spans are dropped and counted if the queue is full, so telemetry never blocks a turn. Their ids derive from message
+//! ids, so they are built here instead of by the SDK's tracer.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -21,13 +21,13 @@ use transport::{Attribute, HopKind, NodeId, Span, SpanSink, TraceContext};
 
 use super::endpoint::endpoint;
 
-/// Spans that wait to be sent, at most. At a few hundred bytes each: some ten megabytes.
+/// The capacity of the export queue, about ten megabytes of spans.
 const QUEUE_SPANS_MAX: usize = 32_768;
-/// Spans in one request, at most.
+/// The maximum number of spans per request.
 const BATCH_SPANS_MAX: usize = 512;
-/// How long a span waits for others to share its request.
+/// How long a batch waits for more spans.
 const BATCH_WAIT: Duration = Duration::from_millis(200);
-/// How long one request may take.
+/// The timeout of an export request.
 const EXPORT_DEADLINE: Duration = Duration::from_secs(5);
 
 enum Message {
@@ -35,16 +35,16 @@ enum Message {
     Flush(oneshot::Sender<()>),
 }
 
-/// What became of the spans so far.
+/// Span export counters.
 #[derive(Debug, Default)]
 pub struct SinkCounts {
-    /// Taken by the endpoint.
+    /// The number of spans that the endpoint accepted.
     pub exported: AtomicU64,
-    /// Not taken: the queue was full, or the endpoint did not answer.
+    /// The number of spans lost to a full queue or a failed export.
     pub dropped: AtomicU64,
 }
 
-/// The sink that exports.
+/// A span sink that exports over OTLP.
 pub struct OtlpSink {
     queue: mpsc::Sender<Message>,
     process: watch::Sender<Option<Resource>>,
@@ -52,10 +52,10 @@ pub struct OtlpSink {
 }
 
 impl OtlpSink {
-    /// Starts exporting to `address` in the background, once the node is known; the endpoint may come and go.
+    /// Starts the background exporter, which waits for [`OtlpSink::identify`]. The endpoint need not be reachable.
     ///
     /// # Errors
-    /// The address is none.
+    /// If the address is invalid.
     pub fn start(address: &str) -> anyhow::Result<OtlpSink> {
         let url = endpoint(address)?;
         let mut builder = OtlpExporter::builder()
@@ -77,25 +77,25 @@ impl OtlpSink {
         })
     }
 
-    /// Says whose spans these are. A node's id is its own; its name may be that of the host, which others share.
+    /// Sets the resource attributes. The id is unique; the name may be a host name that several nodes share.
     pub fn identify(&self, node: NodeId, name: &str) {
         let resource = Resource::builder_empty().with_attributes([
             KeyValue::new("service.name", "troupe"),
             KeyValue::new("service.version", env!("CARGO_PKG_VERSION")),
-            // As `cluster status` and the HTTP interface write it.
+            // Decimal, as in `cluster status` and the HTTP API.
             KeyValue::new("service.instance.id", node.0.to_string()),
             KeyValue::new("troupe.node.name", name.to_owned()),
         ]);
         self.process.send_replace(Some(resource.build()));
     }
 
-    /// What became of the spans so far.
+    /// Returns the export counters.
     #[must_use]
     pub fn counts(&self) -> Arc<SinkCounts> {
         Arc::clone(&self.counts)
     }
 
-    /// Waits until what was recorded before has been sent or dropped.
+    /// Waits until all previously recorded spans are exported or dropped.
     pub async fn flush(&self) {
         let (done, flushed) = oneshot::channel();
         if self.queue.send(Message::Flush(done)).await.is_ok() {
@@ -141,12 +141,12 @@ async fn export(
                 Some(_) => counts.dropped.fetch_add(size, Ordering::Relaxed),
             };
             if let Some(error) = error.as_ref().filter(|_| !failing) {
-                tracing::warn!(%error, "cannot export traces; going on without, trying again");
+                tracing::warn!(%error, "cannot export traces; dropping spans until the endpoint recovers");
             }
             failing = error.is_some();
         }
         if let Some(done) = flush {
-            // Whoever asked may have gone.
+            // The caller may have stopped waiting.
             let _ = done.send(());
         }
     }
@@ -156,11 +156,11 @@ async fn send(exporter: &OtlpExporter, batch: Vec<SpanData>) -> Option<String> {
     match timeout(EXPORT_DEADLINE, exporter.export(batch)).await {
         Ok(Ok(())) => None,
         Ok(Err(error)) => Some(error.to_string()),
-        Err(_) => Some("no answer in time".to_owned()),
+        Err(_) => Some("the export timed out".to_owned()),
     }
 }
 
-/// Fills a batch until it is large enough, old enough, or a flush is asked for.
+/// Collects spans until the batch is full, the wait is over or a flush is requested.
 async fn gather(
     first: Message,
     queue: &mut mpsc::Receiver<Message>,

@@ -1,5 +1,6 @@
-//! Structured logs on standard error: lines for people or JSON, filtered by `TROUPE_LOG`: levels, for all or `for=one`.
-//! Started once by a command, before anything else. Guarantees: a record begins a line, and nothing in a record can.
+//! Writes logs to standard error as text or JSON, filtered by `TROUPE_LOG` (`LEVEL` or `TARGET=LEVEL`).
+//!
+//! Continuation lines are prefixed, so logged data cannot forge a log record.
 
 use std::io::{self, IsTerminal, Write};
 
@@ -9,23 +10,23 @@ use tracing_subscriber::filter::Targets;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
-/// How the node writes its log to standard error.
+/// The format of the log on standard error.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum LogFormat {
-    /// Lines for people
+    /// Human-readable lines
     #[default]
     Text,
-    /// One JSON object a line
+    /// One JSON object per line
     Json,
 }
 
-/// What is logged where `TROUPE_LOG` says nothing: our own information, the libraries' warnings.
-/// openraft and async-nats report every expected reconnection and election as a warning or an error.
+/// The filter if `TROUPE_LOG` is unset: Troupe at `info`, libraries at `warn`. openraft and async-nats are off, because
+/// they report routine elections and reconnections as warnings or errors.
 const DEFAULT_FILTER: &str =
     "info,openraft=off,async_nats=off,fjall=warn,lsm_tree=warn,h2=warn,tonic=warn,hyper=warn";
 
-/// Starts logging in this process. A second call, as in tests, changes nothing.
+/// Initializes logging for the process. Later calls have no effect.
 pub fn start_logs(format: LogFormat, default: Option<&str>) {
     let wanted = std::env::var("TROUPE_LOG").ok();
     let filter: Targets = wanted
@@ -38,7 +39,7 @@ pub fn start_logs(format: LogFormat, default: Option<&str>) {
         .with_writer(|| WholeRecords(std::io::stderr()))
         .with_ansi(colours)
         .with_target(false);
-    // The error says that logging runs already, which is what is wanted.
+    // An error means that logging is already initialized.
     let _ = match format {
         LogFormat::Text => builder.finish().with(filter).try_init(),
         LogFormat::Json => {
@@ -50,13 +51,13 @@ pub fn start_logs(format: LogFormat, default: Option<&str>) {
 
 fn usual_filter(default: Option<&str>) -> Targets {
     let usual = default.unwrap_or(DEFAULT_FILTER);
-    usual.parse().expect("the usual filter is well formed")
+    usual.parse().expect("the default filter is valid")
 }
 
-/// What stands before each further line of a record, as of an error with several.
+/// The prefix of a record's continuation lines.
 const CONTINUED: &str = "    | ";
 
-/// Writes records whole. What a worker or a client said is in them, and must not look like records of the node.
+/// Escapes line breaks within records, which may contain data from workers and clients.
 struct WholeRecords<W>(W);
 
 impl<W: Write> Write for WholeRecords<W> {

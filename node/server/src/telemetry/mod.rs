@@ -1,5 +1,4 @@
-//! What the node tells about itself: logs on standard error and spans to an OTLP endpoint. Comes after
-//! every hop that takes time; guarantees that telling never blocks and never fails a turn.
+//! Logs and trace export. Telemetry never blocks or fails a turn.
 
 mod endpoint;
 mod exporter;

@@ -22,9 +22,9 @@ const RETRY_AFTER: Duration = Duration::from_secs(30);
 /// Bounds on how long keys are cached, whatever `Cache-Control` allows.
 const CACHE_MIN: Duration = Duration::from_secs(5);
 const CACHE_MAX: Duration = Duration::from_secs(60);
-/// How long it may take to answer.
+/// The timeout for requests to an issuer.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// Where an issuer says where its keys are, as OIDC has it.
+/// The path of the OIDC discovery document.
 const DISCOVERY: &str = "/.well-known/openid-configuration";
 
 /// The keys of all issuers, by URL.
@@ -42,9 +42,9 @@ struct Remote {
 #[derive(Debug, Default)]
 struct Cache {
     keys: Vec<Jwk>,
-    /// When the last fetch began, whatever its result.
+    /// When the last fetch started, whatever its result.
     fetched_at: Option<Instant>,
-    /// How long after that the next one is due.
+    /// The time from that fetch until the next one is due.
     lifetime: Duration,
     has_failed: bool,
 }
@@ -60,7 +60,7 @@ impl Cache {
 }
 
 impl Keys {
-    /// The key with that id, if the issuer publishes it at the time `now`.
+    /// Returns the key with this id, if the issuer publishes it at the time `now`.
     pub(super) async fn find(
         &self,
         folder: &Path,
@@ -151,10 +151,11 @@ fn fetch(url: &str) -> anyhow::Result<(Vec<Jwk>, Duration)> {
     let get = |url: &str| agent.get(url).call().with_context(|| url.to_owned());
     let mut response = get(&format!("{}{DISCOVERY}", url.trim_end_matches('/')))?;
     let found = response.body_mut().read_to_vec()?;
-    let found: Discovered = serde_json::from_slice(&found).context("it names no `jwks_uri`")?;
+    let found: Discovered =
+        serde_json::from_slice(&found).context("the discovery document has no `jwks_uri`")?;
     ensure!(
         is_safe(&found.jwks_uri),
-        "`{}` is not encrypted",
+        "`{}` does not use HTTPS",
         found.jwks_uri
     );
     let mut response = get(&found.jwks_uri)?;
@@ -164,7 +165,7 @@ fn fetch(url: &str) -> anyhow::Result<(Vec<Jwk>, Duration)> {
     Ok((keys, lifetime))
 }
 
-/// How long the `Cache-Control` headers of a response allow it to be used, within our bounds.
+/// Returns the cache lifetime that the `Cache-Control` headers allow, clamped to our bounds.
 pub(super) fn lifetime<'a>(headers: impl Iterator<Item = &'a str>) -> Duration {
     let seconds =
         headers
@@ -183,7 +184,7 @@ pub(super) fn lifetime<'a>(headers: impl Iterator<Item = &'a str>) -> Duration {
     allowed.clamp(CACHE_MIN, CACHE_MAX)
 }
 
-/// Whether nobody on the way can change what is answered.
+/// Returns whether a URL is safe from tampering in transit: HTTPS or a loopback address.
 pub(super) fn is_safe(url: &str) -> bool {
     let local = |url: &url::Url| match url.host() {
         Some(url::Host::Ipv4(address)) => address.is_loopback(),

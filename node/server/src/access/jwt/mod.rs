@@ -1,7 +1,6 @@
-//! Tokens that others issue (OIDC, Kubernetes): who they name, and whether it is true.
+//! Validates JSON Web Tokens from external issuers, such as OIDC providers and Kubernetes.
 //!
-//! Before it: the token of a request. After it: its claims, which `rules` compare. Guarantees: a token is for this cluster,
-//! has an end, and is signed by an issuer of `access.toml`. Leaves to others: what its owner may do.
+//! A token must have the audience `troupe`, an expiry time, and a signature from an issuer listed in `access.toml`.
 
 mod keys;
 mod signatures;
@@ -15,40 +14,40 @@ use jsonwebtoken::{DecodingKey, Validation, dangerous, decode, decode_header};
 use serde::Deserialize;
 use serde_json::Value;
 
-/// For whom a token has to be.
+/// The required audience.
 const AUDIENCE: &str = "troupe";
 
-/// What a token says.
+/// The claims of a token.
 pub(super) type Claims = BTreeMap<String, Value>;
 
-/// Who issues tokens.
+/// A trusted token issuer.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Issuer {
-    /// Its address, which its tokens name as `iss`.
+    /// The issuer's URL, which must equal the `iss` claim.
     pub(super) url: String,
-    /// A file in the folder of secrets with its keys, where it is not to be asked.
+    /// A key set file in the secrets directory, used instead of fetching the keys.
     pub(super) keys: Option<String>,
 }
 
 impl Issuer {
-    /// Refuses an issuer whose keys others could change.
+    /// Rejects an issuer whose keys would be fetched over an insecure connection.
     pub(super) fn check(&self) -> anyhow::Result<()> {
         ensure!(
             self.keys.is_some() || keys::is_safe(&self.url),
-            "`{}`: keys are asked for over https only; `keys` names a file with them",
+            "`{}`: keys can only be fetched over https; alternatively set `keys` to a file that contains them",
             self.url
         );
         Ok(())
     }
 }
 
-/// Checks tokens.
+/// Validates tokens.
 #[derive(Debug, Default)]
 pub(super) struct Checker(keys::Keys);
 
 impl Checker {
-    /// What a token says; nothing where it is none, or not valid now.
+    /// Returns the claims of a token; `None` if it is malformed or not currently valid.
     pub(super) async fn claims(
         &self,
         folder: &Path,
@@ -77,7 +76,7 @@ impl Checker {
     }
 }
 
-/// Whether a token says what an entry names. A list says each of its values.
+/// Returns whether a token has all required claims. An array claim matches if it contains the required value.
 pub(super) fn fits(wanted: &Claims, said: &Claims) -> bool {
     wanted.iter().all(|(name, wanted)| match said.get(name) {
         Some(Value::Array(values)) => values.contains(wanted),

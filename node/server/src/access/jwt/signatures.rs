@@ -1,5 +1,6 @@
-//! Signatures of tokens, checked with `ring`, which is here for TLS anyway. Before it: `jsonwebtoken`. Guarantees: only
-//! signatures of public keys count, so nobody signs with what an issuer publishes.
+//! A `jsonwebtoken` crypto provider based on `ring`, which TLS already requires.
+//!
+//! Only asymmetric algorithms are accepted, so an issuer's public key cannot be used as an HMAC secret to forge tokens.
 
 use jsonwebtoken::crypto::{CryptoProvider, JwtSigner, JwtVerifier, KeyUtils};
 use jsonwebtoken::errors::{ErrorKind, Result};
@@ -10,7 +11,7 @@ use ring::signature::{
     UnparsedPublicKey, VerificationAlgorithm,
 };
 
-/// The algorithms that issuers of OIDC and Kubernetes use.
+/// The algorithms that OIDC providers and Kubernetes use.
 pub(super) const ALGORITHMS: [Algorithm; 3] =
     [Algorithm::RS256, Algorithm::ES256, Algorithm::EdDSA];
 
@@ -22,7 +23,7 @@ static PROVIDER: CryptoProvider = CryptoProvider {
 
 /// Makes `jsonwebtoken` use `ring`.
 pub(super) fn install() {
-    // Whoever was first has installed the same.
+    // An error means that this provider is already installed.
     let _ = PROVIDER.install_default();
 }
 
@@ -31,7 +32,7 @@ struct Signature {
     key: DecodingKey,
 }
 
-/// A node signs no tokens.
+/// Always fails, because a node never signs tokens.
 fn signer_factory(_: &Algorithm, _: &EncodingKey) -> Result<Box<dyn JwtSigner>> {
     Err(ErrorKind::InvalidAlgorithm.into())
 }

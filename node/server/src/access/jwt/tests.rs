@@ -1,4 +1,4 @@
-//! Tokens as issuers make them, signed with keys of the test.
+//! Tests of token validation and key caching, with locally generated keys.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -97,10 +97,13 @@ async fn a_token_counts_when_its_issuer_signed_it_for_us_and_it_has_not_ended() 
         (stranger.token("1", &good), "another key"),
         (one.token("2", &good), "a key of another kind"),
         (one.token("3", &good), "an unknown key"),
-        (one.token("1", &claims("ci", "others", 600)), "for others"),
+        (
+            one.token("1", &claims("ci", "others", 600)),
+            "a different audience",
+        ),
         (one.token("1", &claims("ci", "troupe", -600)), "ended"),
-        (one.token("1", &endless), "without an end"),
-        ("a.b.c".to_owned(), "no token"),
+        (one.token("1", &endless), "no expiry"),
+        ("a.b.c".to_owned(), "not a token"),
     ] {
         assert!(check(wrong).await.is_none(), "{why}");
     }
@@ -153,7 +156,10 @@ async fn an_issuer_is_asked_for_its_keys_once_however_many_tokens_name_unknown_o
         url: "http://issuer.example".to_owned(),
         keys: None,
     };
-    assert!(elsewhere.check().is_err(), "others could change its keys");
+    assert!(
+        elsewhere.check().is_err(),
+        "its keys could be tampered with"
+    );
 }
 
 #[tokio::test]

@@ -175,7 +175,8 @@ pub fn program_with(scripts: &Scripts, worker: &str) -> Result<Bytes, DoorError>
     let compiled = compile(scripts)?;
     let mut programs = compiled.iter().map(|each| &each.program);
     let found = programs.find(|program| program.worker(worker).is_some());
-    let missing = || DoorError::BadRequest(format!("none of the scripts defines a worker `{worker}`"));
+    let missing =
+        || DoorError::BadRequest(format!("none of the scripts defines a worker `{worker}`"));
     found
         .map(|program| Bytes::from(program.encode()))
         .ok_or_else(missing)

@@ -28,8 +28,9 @@ impl Door {
         let home = self.shard_of(name)?;
         let before = self.ask(home, asked, Consistency::Linearisable).await?;
         let before = before.ok_or_else(|| {
-            let what =
-                format!("no previous program of {name} is known; deploy the desired script instead");
+            let what = format!(
+                "no previous program of {name} is known; deploy the desired script instead"
+            );
             DoorError::BadRequest(what)
         })?;
         let program = self.program(before, name).await?;

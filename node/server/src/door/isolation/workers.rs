@@ -1,6 +1,6 @@
 //! Pauses, resumes, cancels or kills all instances of a worker, in every shard and with their queued work.
 //!
-//! Guarantees: once a kill or cancel has returned, nothing that was queued or in flight before it starts a run. An
+//! Once a kill or cancel has returned, nothing that was queued or in flight before it starts a run. An
 //! operation that was interrupted is completed by repeating it. `cluster::shard::commands::control` has the protocol.
 
 use std::time::Duration;

@@ -31,7 +31,7 @@ impl Question for Missed {
     }
 }
 
-/// What a blocked run or concurrency limiter is waiting for.
+/// The dependencies of a blocked run or concurrency limiter.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct WaitsFor(pub Node);
 

@@ -39,7 +39,7 @@ impl Question for QuotaUsage {
     }
 }
 
-/// One page of the measurement of what a namespace stores in a shard.
+/// One page of a scan of a namespace's stored bytes in a shard.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct StoredBytes {
     /// The namespace.

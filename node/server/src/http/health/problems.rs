@@ -33,8 +33,7 @@ fn source(context: &Context, damaged_state: PathBuf) -> ProblemSource {
         if access.as_ref().is_some_and(|access| access.is_refused())
             || encryption.as_ref().is_some_and(|one| one.is_refused())
         {
-            let text =
-                "it is ignoring an invalid file in its secrets directory; see its log for the file name";
+            let text = "it is ignoring an invalid file in its secrets directory; see its log for the file name";
             problems.push(Problem::error("secrets", text.to_owned()));
         }
         if damaged_state.exists() {

@@ -1,46 +1,45 @@
-//! What workers do, by their names: of the shards that this node leads, so that the sum over nodes is that of the
-//! cluster.
+//! Per-worker metrics. A node reports only the shards that it leads, so the sum over all nodes is the cluster's total.
 
 use std::fmt::{Display, Write};
 
 use cluster_raft::Groups;
 use cluster_raft::state_machine::activity::WorkerActivity;
 
-/// A counter of workers: name, help and value.
+/// The name, help text and value of a per-worker counter.
 type Counter = (&'static str, &'static str, fn(&WorkerActivity) -> u64);
 
 const COUNTERS: [Counter; 6] = [
-    ("troupe_worker_turns_total", "Turns of workers", |all| {
+    ("troupe_worker_turns_total", "Turns executed", |all| {
         all.turns
     }),
     (
         "troupe_worker_failures_total",
-        "Turns that failed or were undone",
+        "Turns that failed or were reverted",
         |all| all.failures,
     ),
     (
         "troupe_worker_restarts_total",
-        "Failures after which the run went on",
+        "Failures after which the run continued",
         |all| all.restarts,
     ),
     (
         "troupe_worker_service_errors_total",
-        "Attempts at requests to services that failed",
+        "Failed attempts of service requests",
         |all| all.service_errors,
     ),
     (
         "troupe_worker_instructions_total",
-        "Instructions that turns took",
+        "VM instructions executed",
         |all| all.instructions,
     ),
     (
         "troupe_worker_dead_letters_total",
-        "Messages to workers that became dead letters",
+        "Messages that became dead letters",
         |all| all.dead_letters,
     ),
 ];
 
-/// Writes all of them, as Prometheus reads them.
+/// Appends the per-worker metrics in the Prometheus text format.
 pub(super) fn write(text: &mut String, groups: &Groups) {
     let activity = groups.activity();
     for (metric, help, value) in COUNTERS {
@@ -55,7 +54,7 @@ pub(super) fn write(text: &mut String, groups: &Groups) {
         }
     }
     let metric = "troupe_worker_runs_total";
-    head(text, metric, "counter", "Runs that ended");
+    head(text, metric, "counter", "Ended runs by status");
     for (namespace, name, counts) in &activity {
         let ends = [
             ("completed", counts.completed),
@@ -73,7 +72,7 @@ pub(super) fn write(text: &mut String, groups: &Groups) {
         }
     }
     let metric = "troupe_worker_mailbox_messages";
-    head(text, metric, "gauge", "Messages that wait for workers");
+    head(text, metric, "gauge", "Messages in mailboxes");
     for (worker, waiting) in groups.backlog() {
         let labels: [(&str, &dyn Display); 2] = [
             ("namespace", worker.namespace()),
@@ -82,7 +81,7 @@ pub(super) fn write(text: &mut String, groups: &Groups) {
         line(text, metric, &labels, waiting);
     }
     let metric = "troupe_service_waiting_requests";
-    let help = "Requests of workers that wait for a service or its answer";
+    let help = "Service requests waiting to be sent or replied to";
     head(text, metric, "gauge", help);
     for (service, waiting) in groups.requests_waiting() {
         let labels: [(&str, &dyn Display); 2] = [
@@ -92,7 +91,7 @@ pub(super) fn write(text: &mut String, groups: &Groups) {
         line(text, metric, &labels, waiting);
     }
     let metric = "troupe_instances";
-    head(text, metric, "gauge", "Instances by what they do");
+    head(text, metric, "gauge", "Instances by status");
     for (worker, census) in groups.census() {
         for (standing, count) in census.all().filter(|(_, count)| *count > 0) {
             let labels: [(&str, &dyn Display); 3] = [

@@ -6,7 +6,7 @@ use cluster_raft::http::charset;
 use percent_encoding::percent_decode;
 use vm::Data;
 
-/// The fields of a form as an object of strings. A name that occurs more than once has an array of its values.
+/// Parses a form into an object of strings. A repeated name maps to an array of its values.
 pub(super) fn parse(body: &[u8], declared: Option<&str>) -> Result<Data, String> {
     let pairs = body.split(|byte| *byte == b'&');
     let pairs = pairs.filter(|pair| !pair.is_empty()).map(|pair| {

@@ -1,9 +1,7 @@
-//! JetStream's interface, as far as a subscription needs it: a durable consumer that delivers to a subject of the
-//! cluster, and what becomes of it. The listener comes before it, the server of the bus after it.
-//! Guarantees: what is gone is told from what cannot be said now.
-//! Leaves to others: when something is asked, and what follows.
+//! A minimal JetStream API client for durable push consumers.
 //!
-//! The protocol: docs.nats.io, "JetStream wire API" (`$JS.API.CONSUMER.…`, `$JS.API.STREAM.INFO`).
+//! Errors distinguish a missing stream or consumer from other failures. See "JetStream wire API" on docs.nats.io
+//! (`$JS.API.CONSUMER.…`, `$JS.API.STREAM.INFO`).
 
 use std::time::Duration;
 
@@ -16,37 +14,36 @@ use transport::{BusError, Headers, Subject};
 use super::super::feed::IN_FLIGHT;
 use crate::door::Door;
 
-/// How long a message may be on its way into the log before the stream delivers it again: longer than the
-/// door tries.
+/// The acknowledgement timeout before redelivery. Longer than the gateway's deadline.
 const ACKNOWLEDGE_WITHIN: Duration = Duration::from_secs(30);
-/// How long the server may take to answer a call.
+/// The timeout of an API call.
 const CALL_DEADLINE: Duration = Duration::from_secs(5);
 
-/// Why JetStream did not do what it was asked.
+/// A failed JetStream operation.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum StreamError {
-    /// There is no such stream or consumer.
+    /// The stream or consumer does not exist.
     #[error("{0}")]
     Gone(String),
-    /// It refuses, or cannot be asked now.
+    /// JetStream rejected the request or is unavailable.
     #[error("{0}")]
     Refused(String),
 }
 
-/// A consumer by its name, there or not.
+/// A handle to a consumer, which may not exist yet.
 pub(super) struct Consumer<'d> {
     pub(super) door: &'d Door,
     pub(super) stream: &'d str,
     pub(super) name: String,
 }
 
-/// What a consumer says of itself.
+/// The status of a consumer.
 #[derive(Debug, Deserialize)]
 pub(super) struct ConsumerInfo {
-    /// When it was made: tells it from an earlier one of its name.
+    /// The creation time, which distinguishes consumers with the same name.
     pub(super) created: String,
     ack_floor: AckFloor,
-    /// Messages that were delivered and not acknowledged.
+    /// The number of delivered but unacknowledged messages.
     #[serde(default)]
     pub(super) num_ack_pending: u64,
     #[serde(default)]
@@ -65,7 +62,7 @@ struct AckFloor {
 }
 
 impl ConsumerInfo {
-    /// The number up to which every message of the stream was acknowledged.
+    /// Returns the sequence number up to which all messages are acknowledged.
     pub(super) fn heard_through(&self) -> u64 {
         // Before its first acknowledgement, a consumer may report 0 wherever it started.
         let skipped = self.config.opt_start_seq.saturating_sub(1);
@@ -74,12 +71,12 @@ impl ConsumerInfo {
 }
 
 impl Consumer<'_> {
-    /// Looks whether it is there, and how far it is.
+    /// Fetches the consumer's status.
     pub(super) async fn info(&self) -> Result<ConsumerInfo, StreamError> {
         self.call("INFO", None).await
     }
 
-    /// Makes it, to deliver to `subject` all messages of the stream from number `first` on.
+    /// Creates the consumer, delivering to `subject` from sequence number `first`.
     pub(super) async fn make(
         &self,
         subject: &Subject,
@@ -104,7 +101,7 @@ impl Consumer<'_> {
         self.call("DURABLE.CREATE", Some(&settings)).await
     }
 
-    /// Takes it away. One that is not there is as good.
+    /// Deletes the consumer if it exists.
     pub(super) async fn remove(&self) -> Result<(), StreamError> {
         match self.call::<Value>("DELETE", None).await {
             Ok(_) | Err(StreamError::Gone(_)) => Ok(()),
@@ -122,10 +119,10 @@ impl Consumer<'_> {
     }
 }
 
-/// What a stream says of itself.
+/// The status of a stream.
 #[derive(Debug, Deserialize)]
 pub(super) struct StreamInfo {
-    /// When it was made: tells it from an earlier one of its name.
+    /// The creation time, which distinguishes streams with the same name.
     pub(super) created: String,
     config: StreamConfig,
 }
@@ -136,24 +133,23 @@ struct StreamConfig {
 }
 
 impl StreamInfo {
-    /// Whether it forgets what was acknowledged. A consumer of such a stream begins at its first message and nowhere
-    /// else.
+    /// Returns whether the stream deletes acknowledged messages. Its consumers must start at the first message.
     pub(super) fn is_work_queue(&self) -> bool {
         self.config.retention == "workqueue"
     }
 }
 
-/// Looks whether a stream is there.
+/// Fetches the status of a stream.
 pub(super) async fn stream_info(door: &Door, stream: &str) -> Result<StreamInfo, StreamError> {
     match ask(door, &format!("STREAM.INFO.{stream}"), None).await {
         Err(StreamError::Gone(_)) => Err(StreamError::Gone(format!(
-            "there is no stream {stream}; it is heard once it is made"
+            "stream {stream} does not exist; it will be consumed once it is created"
         ))),
         known => known,
     }
 }
 
-/// Calls JetStream's interface.
+/// Calls the JetStream API.
 pub(super) async fn ask<T: DeserializeOwned>(
     door: &Door,
     call: &str,
@@ -167,26 +163,27 @@ pub(super) async fn ask<T: DeserializeOwned>(
         .request(subject, Headers::new(), payload, CALL_DEADLINE);
     let answer = asked.await.map_err(|error| match error {
         BusError::NoResponders { .. } => {
-            refused(&"the bus has no JetStream: a NATS server with `--jetstream` has it")
+            refused(&"JetStream is not enabled; start the NATS server with `--jetstream`")
         }
         error => refused(&error),
     })?;
     read(&answer.payload)
 }
 
-/// What an answer says: errors come as answers too.
+/// Parses an API response, which may be an error.
 fn read<T: DeserializeOwned>(payload: &[u8]) -> Result<T, StreamError> {
-    let answer: Value = serde_json::from_slice(payload)
-        .map_err(|error| StreamError::Refused(format!("JetStream's answer is no JSON: {error}")))?;
+    let answer: Value = serde_json::from_slice(payload).map_err(|error| {
+        StreamError::Refused(format!("JetStream returned invalid JSON: {error}"))
+    })?;
     if let Some(error) = answer.get("error") {
-        let said = error["description"].as_str().unwrap_or("an error");
+        let said = error["description"].as_str().unwrap_or("unknown error");
         return Err(match error["code"].as_u64() {
             Some(404) => StreamError::Gone(said.to_owned()),
-            _ => StreamError::Refused(format!("JetStream says: {said}")),
+            _ => StreamError::Refused(format!("JetStream error: {said}")),
         });
     }
     serde_json::from_value(answer)
-        .map_err(|error| StreamError::Refused(format!("JetStream's answer is unknown: {error}")))
+        .map_err(|error| StreamError::Refused(format!("unexpected JetStream response: {error}")))
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
-//! One message of a stream: hands it on, and says to the stream what became of it.
-//! The listener comes before it, the door after it. Guarantees: a message is known again by its number and the
-//! time at which its stream took it, which no message of another stream of that name has.
-//! Leaves to others: order, and delivering again (the stream).
+//! Delivers one stream message to a worker and acknowledges it.
+//!
+//! The idempotency key consists of the message's sequence number and timestamp, so it stays unique if the stream is
+//! recreated.
 
 use bytes::Bytes;
 use cluster::codes;
@@ -10,21 +10,21 @@ use transport::{Address, BusMessage, Headers, Subject};
 use super::super::feed::{PAUSE, deliver};
 use crate::door::{Door, DoorError};
 
-/// By what a message is known when it comes again.
+/// The fields that identify a redelivered message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum KnownBy {
-    /// By its number alone, as to the consumers of version 0.1 as it was first given out. What one of them
-    /// delivered may have been taken under that key.
+    /// The sequence number alone. Consumers created by the first release of 0.1 keep using it, because their messages
+    /// may have been committed under that key.
     Number,
-    /// By its number, and when the stream took it.
+    /// The sequence number and the stream's timestamp.
     Time,
 }
 
-/// Where a message stands in its stream.
+/// The position of a message in its stream.
 #[derive(Debug, PartialEq, Eq)]
 struct Place<'s> {
     sequence: u64,
-    /// Nanoseconds since 1970.
+    /// The timestamp in Unix nanoseconds.
     time: &'s str,
 }
 
@@ -38,10 +38,10 @@ impl Place<'_> {
     }
 }
 
-/// Hands a message on, and answers it.
+/// Delivers a message and acknowledges it.
 ///
 /// # Errors
-/// The worker did not get the message, and the stream is asked to deliver it again.
+/// If delivery failed and the stream was asked to redeliver the message.
 pub(super) async fn take(
     door: &Door,
     name: &Address,
@@ -49,7 +49,7 @@ pub(super) async fn take(
     message: &BusMessage,
 ) -> Result<(), DoorError> {
     let Some(place) = message.reply.as_ref().and_then(place) else {
-        tracing::warn!(worker = %name, stream, "a message that did not come from the stream was left out");
+        tracing::warn!(worker = %name, stream, "ignoring a message that did not come from the stream");
         return Ok(());
     };
     let send = |known_by| deliver(door, name, message, Some(place.key(stream, known_by)));
@@ -63,7 +63,7 @@ pub(super) async fn take(
         Err(error) => {
             tracing::warn!(
                 worker = %name, stream, sequence, %error,
-                "a message of the stream did not reach the worker"
+                "cannot deliver a stream message to the worker"
             );
             if is_final(&error) {
                 door.count_heard_refused();
@@ -80,18 +80,18 @@ pub(super) async fn take(
         .bus()
         .respond(message, Headers::new(), Bytes::from(answer));
     if let Err(error) = answered.await {
-        // It comes again, and is known.
-        tracing::debug!(worker = %name, stream, sequence, %error, "not acknowledged");
+        // The redelivery will be deduplicated.
+        tracing::debug!(worker = %name, stream, sequence, %error, "cannot acknowledge a stream message");
     }
     outcome
 }
 
-/// Whether the number belongs to another message, which a stream of the same name had before.
+/// Returns whether the sequence number was already used by an earlier stream with the same name.
 fn is_of_another(error: &DoorError) -> bool {
     matches!(error, DoorError::Refused(refusal) if refusal.code == codes::KEY_REUSED)
 }
 
-/// Whether the message would be refused again: then the stream need not deliver it again.
+/// Returns whether the error is permanent, so that redelivery is pointless.
 fn is_final(error: &DoorError) -> bool {
     match error {
         DoorError::BadBody(_) | DoorError::TooLarge { .. } => true,
@@ -100,9 +100,9 @@ fn is_final(error: &DoorError) -> bool {
     }
 }
 
-/// Where a message stands, from the subject that acknowledges it:
-/// `$JS.ACK.STREAM.CONSUMER.DELIVERED.SEQUENCE.CONSUMER_SEQUENCE.TIME.PENDING`, with a domain and an account
-/// before the stream in clusters that have them.
+/// Parses a message's position from its reply subject,
+/// `$JS.ACK.STREAM.CONSUMER.DELIVERED.SEQUENCE.CONSUMER_SEQUENCE.TIME.PENDING`. Some clusters insert a domain and an
+/// account before the stream.
 fn place(reply: &Subject) -> Option<Place<'_>> {
     let tokens: Vec<&str> = reply.as_str().split('.').collect();
     let (sequence, time) = match tokens.as_slice() {

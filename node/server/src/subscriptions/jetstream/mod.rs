@@ -1,14 +1,11 @@
-//! Hears a stream of JetStream for a worker. JetStream is spoken to by messages on the bus, as its protocol
-//! is: a durable consumer is made for the worker, which delivers to a subject of the cluster and wants an
-//! acknowledgement for each message.
-//! Guarantees: each message of the stream reaches the worker once. It is acknowledged after its commit, and known
-//! when it comes again. Where the consumer is gone, because somebody removed it or its stream, or the server lost
-//! its store, that is noticed within [`LOOK`], said, and mended: the same stream goes on where it was heard last, a
-//! new one is heard from its beginning.
-//! Leaves to others: the stream itself, which an operator makes.
+//! Consumes a JetStream stream for a worker, through a durable push consumer.
 //!
-//! Why it asks for the consumer instead of having heartbeats sent: JetStream sends those to one listener of a
-//! group, and gives none to a consumer that was made without.
+//! Each message reaches the worker once: it is acknowledged after its commit, and redeliveries are deduplicated. A lost
+//! consumer is detected within [`CHECK_EVERY`] and recreated. It resumes after the last acknowledged message, or from
+//! the start if the stream is new. The operator creates the stream.
+//!
+//! The consumer is polled because JetStream sends idle heartbeats to only one member of a queue group, and none to a
+//! consumer that was created without them.
 
 mod consumer;
 mod message;
@@ -27,14 +24,14 @@ use crate::door::Door;
 use consumer::{Consumer, ConsumerInfo, StreamError, stream_info};
 use message::{KnownBy, take};
 
-/// How often it is looked whether the consumer is there.
+/// How often the consumer's status is polled.
 const LOOK: Duration = Duration::from_secs(5);
-/// The longest pause before a consumer that cannot be made is tried again.
+/// The maximum delay between attempts to create the consumer.
 const PAUSE_MAX: Duration = Duration::from_secs(10);
-/// The version of what is in force from which every node knows messages by their time.
+/// The first semantics version in which all nodes deduplicate by timestamp.
 const BY_TIME_FROM: u32 = 2;
 
-/// Hears a stream for a worker, until the task is aborted.
+/// Consumes a stream for a worker until the task is aborted.
 pub(super) async fn hear(door: Arc<Door>, name: Address, stream: String, standing: Arc<Standing>) {
     let mut listener = Listener {
         door: &door,
@@ -52,18 +49,18 @@ pub(super) async fn hear(door: Arc<Door>, name: Address, stream: String, standin
     }
 }
 
-/// Takes the consumer of a worker away, which hears the stream no more.
+/// Deletes the consumer of a worker that no longer subscribes to the stream.
 pub(super) async fn forget(door: Arc<Door>, name: Address, stream: String) {
     for known_by in [KnownBy::Number, KnownBy::Time] {
         let removed = consumer(&door, &name, &stream, known_by).remove().await;
         if let Err(error) = removed {
-            tracing::warn!(worker = %name, stream, %error, "the consumer of the worker was not removed");
+            tracing::warn!(worker = %name, stream, %error, "cannot delete the worker's consumer");
         }
     }
 }
 
-/// The consumer of a worker. Its name is one token, other for each cluster, namespace and name, and says by what
-/// its messages are known.
+/// Returns a worker's consumer. Its name is a single token that is unique to the cluster, namespace and worker; the
+/// separator encodes the deduplication key.
 fn consumer<'d>(
     door: &'d Door,
     name: &Address,
@@ -82,7 +79,7 @@ fn consumer<'d>(
     }
 }
 
-/// Listens for one worker.
+/// The state of one worker's stream subscription.
 struct Listener<'d> {
     door: &'d Arc<Door>,
     name: &'d Address,
@@ -92,17 +89,17 @@ struct Listener<'d> {
     pause: Duration,
 }
 
-/// How far a stream was heard.
+/// The progress through a stream.
 struct Heard {
-    /// When the stream was made.
+    /// The stream's creation time.
     created: String,
-    /// The number up to which all its messages were acknowledged when the consumer was there last.
+    /// The last known sequence number up to which all messages were acknowledged.
     through: u64,
     known_by: KnownBy,
 }
 
 impl Listener<'_> {
-    /// Listens until that comes to an end, and says why it did.
+    /// Consumes the stream until an error occurs.
     async fn listen(&mut self) -> Result<Infallible, StreamError> {
         let stream = stream_info(self.door, self.stream).await?;
         let created = stream.created.clone();
@@ -137,7 +134,7 @@ impl Listener<'_> {
             known_by,
         });
         let (door, name, from) = (self.door, self.name, (self.stream, known_by));
-        // A message that is refused comes again; `watch` reports it if that goes on.
+        // A rejected message is redelivered; `watch` reports it if that persists.
         let taken = messages.map(|message| async move { take(door, name, from, &message).await });
         tokio::select! {
             () = taken.buffered(IN_FLIGHT).for_each(|_| async {}) => {
@@ -150,8 +147,8 @@ impl Listener<'_> {
         }
     }
 
-    /// By what messages are known: a consumer that is there goes on as it began, and a new one is for nodes that
-    /// all know messages by their time.
+    /// Chooses the deduplication key. An existing consumer keeps its key; a new one uses timestamps if all nodes
+    /// support them.
     async fn known_by(&self) -> Result<KnownBy, StreamError> {
         if self.door.system().semantics < BY_TIME_FROM {
             return Ok(KnownBy::Number);
@@ -164,7 +161,7 @@ impl Listener<'_> {
         }
     }
 
-    /// A stream that was made anew a moment ago must not be heard from where the one before was.
+    /// Deletes the new consumer if the stream was recreated meanwhile, because the old position does not apply to it.
     async fn check_unchanged(
         &self,
         consumer: &Consumer<'_>,
@@ -174,11 +171,11 @@ impl Listener<'_> {
             return Ok(());
         }
         consumer.remove().await?;
-        Err(StreamError::Gone("the stream was made anew".to_owned()))
+        Err(StreamError::Gone("the stream was recreated".to_owned()))
     }
 }
 
-/// Looks after the consumer, until it is gone.
+/// Monitors the consumer and resolves stalls until the consumer is lost.
 async fn watch(
     consumer: &Consumer<'_>,
     name: &Address,
@@ -186,7 +183,7 @@ async fn watch(
     heard: &mut Heard,
     standing: &Standing,
 ) -> StreamError {
-    // The acknowledged prefix at the last look, if messages were pending then.
+    // The acknowledged prefix at the last check, if messages were pending then.
     let mut pending_after = None;
     loop {
         tokio::time::sleep(LOOK).await;
@@ -205,9 +202,9 @@ async fn watch(
                     Err(error) => standing.hears_nothing(&error.to_string()),
                 }
             }
-            Ok(_) => return StreamError::Gone("the consumer was made anew".to_owned()),
+            Ok(_) => return StreamError::Gone("the consumer was recreated".to_owned()),
             Err(StreamError::Gone(said)) => {
-                return StreamError::Gone(format!("{said}: it is made again"));
+                return StreamError::Gone(format!("{said}; recreating it"));
             }
             Err(error) => standing.hears_nothing(&error.to_string()),
         }

@@ -1,8 +1,8 @@
-//! Gets a consumer moving again whose oldest message stays unacknowledged.
+//! Unblocks a consumer whose oldest message stays unacknowledged.
 //!
-//! The client library drops its connection when a subject or a header is not UTF-8, so such a message never arrives,
-//! however often the stream delivers it. JetStream's API returns any message as JSON. The message is then taken under
-//! its usual idempotency key, so it reaches the worker once even if a delivery succeeds as well.
+//! The client library drops its connection if a subject or header is not UTF-8, so such a message never arrives,
+//! however often it is redelivered. This module fetches it through the JetStream API instead and delivers it under its
+//! usual idempotency key, so it reaches the worker once even if a redelivery succeeds too.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -31,10 +31,11 @@ struct Stored {
     time: String,
 }
 
-/// Takes the unacknowledged messages of a stalled consumer, oldest first, until it has none or they do not go through.
+/// Processes the unacknowledged messages of a stalled consumer, oldest first, until none is left or there is no
+/// progress.
 ///
 /// # Errors
-/// A message cannot be fetched, or the worker does not accept it.
+/// If a message cannot be fetched or the worker does not accept it.
 pub(super) async fn resolve(
     consumer: &Consumer<'_>,
     (name, known_by): (&Address, KnownBy),
@@ -45,9 +46,7 @@ pub(super) async fn resolve(
         let (sequence, message) = fetch(consumer, through + 1).await?;
         let taken = take(consumer.door, name, (consumer.stream, known_by), &message).await;
         taken.map_err(|error| {
-            StreamError::Refused(format!(
-                "message {sequence} of the stream is refused: {error}"
-            ))
+            StreamError::Refused(format!("stream message {sequence} was rejected: {error}"))
         })?;
         // The server processes acknowledgements asynchronously.
         tokio::time::sleep(ACKNOWLEDGE_PAUSE).await;
@@ -61,7 +60,7 @@ pub(super) async fn resolve(
 
 const ACKNOWLEDGE_PAUSE: std::time::Duration = std::time::Duration::from_millis(20);
 
-/// The first message from number `first` on, with the reply subject that a delivery would have.
+/// Fetches the first message at or after `first`, with the reply subject that a delivery would have.
 async fn fetch(consumer: &Consumer<'_>, first: u64) -> Result<(u64, BusMessage), StreamError> {
     let Consumer { door, stream, name } = consumer;
     let wanted = json!({ "seq": first, "next_by_subj": ">" });
@@ -76,7 +75,7 @@ async fn fetch(consumer: &Consumer<'_>, first: u64) -> Result<(u64, BusMessage),
     let time = time.and_then(|time| time.timestamp_nanos_opt());
     let (Some(time), Ok(payload)) = (time, STANDARD.decode(data)) else {
         return Err(StreamError::Refused(format!(
-            "JetStream returns message {seq} in an unknown format"
+            "JetStream returned message {seq} in an unknown format"
         )));
     };
     let reply = format!("$JS.ACK.{stream}.{name}.1.{seq}.0.{time}.0");
