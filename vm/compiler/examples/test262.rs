@@ -1,8 +1,9 @@
-//! Runs the standard's own tests (test262), as far as they are about what the language has.
+//! Runs the test262 conformance tests that apply to the supported language subset.
 //!
-//! `TROUPE_TEST262` names a checkout. `tests/test262/passed.txt` lists the tests that pass: each must still pass where
-//! the checkout has it, and a test that fails must fail for a reason of `intended.rs`. `TROUPE_UPDATE_CASES=1` rewrites the list; `TROUPE_TEST262_ONLY=built-ins/Array` runs a part, and
-//! `TROUPE_TEST262_SHOW=1` prints what fails and what is refused, and why.
+//! `TROUPE_TEST262` is the path of a checkout. Every test in `tests/test262/passed.txt` that the checkout contains must
+//! pass, and every failure must match a reason in `intended.rs`. `TROUPE_UPDATE_CASES=1` rewrites the list,
+//! `TROUPE_TEST262_ONLY=built-ins/Array` runs a subset, and `TROUPE_TEST262_SHOW=1` prints each failed or rejected test
+//! with its reason.
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
@@ -23,13 +24,13 @@ use judge::Verdict;
 
 fn main() -> ExitCode {
     let Some(checkout) = std::env::var_os("TROUPE_TEST262") else {
-        eprintln!("test262: TROUPE_TEST262 must name a checkout of the suite");
+        eprintln!("test262: set TROUPE_TEST262 to the path of a checkout of the suite");
         return ExitCode::from(2);
     };
     let only = std::env::var("TROUPE_TEST262_ONLY").unwrap_or_default();
     let verdicts = list::run(Path::new(&checkout), &only);
     if verdicts.is_empty() {
-        eprintln!("test262: {} holds no tests", checkout.display());
+        eprintln!("test262: no tests found in {}", checkout.display());
         return ExitCode::FAILURE;
     }
     let count =
@@ -37,7 +38,7 @@ fn main() -> ExitCode {
     let passed = count(|verdict| matches!(verdict, Verdict::Passed));
     let refused = count(|verdict| matches!(verdict, Verdict::Refused(_)));
     println!(
-        "test262: {} tests, {passed} pass, {refused} use what the language refuses, {} fail",
+        "test262: {} tests, {passed} pass, {refused} use unsupported features, {} fail",
         verdicts.len(),
         verdicts.len() - passed - refused
     );
@@ -45,7 +46,7 @@ fn main() -> ExitCode {
         for (name, verdict) in &verdicts {
             match verdict {
                 Verdict::Failed(why) => println!("{name}: {why}"),
-                Verdict::Refused(what) => println!("refused {name}: {what}"),
+                Verdict::Refused(what) => println!("rejected {name}: {what}"),
                 Verdict::Passed => {}
             }
         }
@@ -86,7 +87,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Prints how many tests fail for each reason; gives those that fail for none.
+/// Prints the number of failures for each known reason and returns the unexplained failures.
 fn count_reasons(verdicts: &BTreeMap<String, Verdict>) -> Vec<String> {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
     let mut unmeant = Vec::new();

@@ -1,8 +1,7 @@
-//! From the files of a script to a program: syntax, modules, the build stage, lints and fixes.
+//! Compiles scripts to programs for `vm`: parsing, module resolution, the build stage, lints and fixes.
 //!
-//! Before: files, or workers made from Rust. After: a program, which `vm` runs, or what is wrong with the files.
-//! Guarantees: pure and total; the same files give the same program; each error has a place. Leaves to others: reading
-//! files, and running workers.
+//! The compiler is pure and never panics: the same files always produce the same program, and every error has a source
+//! location. It does not read files or run workers.
 
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used))]
@@ -24,9 +23,9 @@ mod tests;
 mod tree;
 pub mod typescript;
 
-/// The types of the language for TypeScript and editors: the text of `troupe.d.ts`.
+/// The contents of `troupe.d.ts`: TypeScript declarations for the script API.
 pub const TYPES: &str = include_str!("../types/troupe.d.ts");
-/// The types of tests, beside those of the language: the text of `troupe-testing.d.ts`.
+/// The contents of `troupe-testing.d.ts`: TypeScript declarations for the test API.
 pub const TESTING_TYPES: &str = include_str!("../types/troupe-testing.d.ts");
 
 pub use fixes::{Applied, Changed, apply_fixes};

@@ -1,5 +1,5 @@
-//! Helpers of tests: compile an expression or module, run it, show the result as a script would
-//! write it (`undefined`, `NaN` and `-0` included).
+//! Test helpers that compile and run an expression or module and format the result, preserving `undefined`, `NaN` and
+//! `-0`.
 
 use vm::data::Data;
 use vm::data::messages::parse_messages;
@@ -21,7 +21,7 @@ mod commands;
 
 pub(crate) use commands::{Random, worker_script};
 
-/// Names of the language for tests: none of them has a value.
+/// A stub script API whose only name, `act`, has no value.
 struct TestNames;
 
 impl Names for TestNames {
@@ -50,7 +50,7 @@ pub(crate) fn compile_named(name: &str, text: &str) -> Result<Module, Vec<Diagno
     )
 }
 
-/// Runs a module and shows its only export.
+/// Runs a module and formats its first export.
 pub(crate) fn run(module: &Module, limits: &Limits) -> Result<String, ScriptError> {
     let memory = vm::machine::memory::Memory::default();
     let mut machine = Machine::new(&module.code, &NoHost, limits, &memory);
@@ -65,7 +65,7 @@ pub(crate) fn run(module: &Module, limits: &Limits) -> Result<String, ScriptErro
     }
 }
 
-/// The value of the default export of a module, or its error.
+/// Evaluates an expression or a module's default export, and formats the value or error.
 pub(crate) fn evaluate(text: &str) -> String {
     let text = if text.contains("export default") {
         text.to_owned()
@@ -86,7 +86,7 @@ pub(crate) fn evaluate(text: &str) -> String {
     }
 }
 
-/// Checks a table of expressions (or modules with a default export) and what they show.
+/// Asserts that each expression or module evaluates to the expected string.
 pub(crate) fn check(cases: &[(&str, &str)]) {
     let wrong: Vec<String> = cases
         .iter()
@@ -99,12 +99,12 @@ pub(crate) fn check(cases: &[(&str, &str)]) {
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
 }
 
-/// The value as a script would write it.
+/// Formats a value in JavaScript notation.
 pub(crate) fn show<'p>(machine: &Machine<'p>, value: &Value<'p>) -> String {
     show_to(machine, value, 30)
 }
 
-/// Shows so many levels: a value of the heap may contain itself.
+/// Formats up to `levels` levels, because heap values can be cyclic.
 fn show_to<'p>(machine: &Machine<'p>, value: &Value<'p>, levels: usize) -> String {
     if levels == 0 {
         return "…".into();
@@ -146,7 +146,7 @@ fn show_to<'p>(machine: &Machine<'p>, value: &Value<'p>, levels: usize) -> Strin
     }
 }
 
-/// The programs of the manual that compile, with the messages of their page: every command is among them.
+/// Returns the valid programs in `tests/lang`, each with the messages of its page. Together they use every command.
 pub(crate) fn manual() -> Vec<(Program, Vec<Data>)> {
     let mut examples = Vec::new();
     for text in pages() {
@@ -163,7 +163,7 @@ pub(crate) fn manual() -> Vec<(Program, Vec<Data>)> {
     examples
 }
 
-/// The scripts of the manual, right and wrong ones, each with its language.
+/// Returns all scripts in `tests/lang`, valid or not, each with its language.
 pub(crate) fn scripts() -> Vec<(&'static str, String)> {
     let mut scripts = Vec::new();
     for text in pages() {
@@ -176,7 +176,7 @@ pub(crate) fn scripts() -> Vec<(&'static str, String)> {
 
 #[expect(
     clippy::disallowed_methods,
-    reason = "the pages of the manual are read"
+    reason = "tests read the cases in `tests/lang`"
 )]
 fn pages() -> Vec<String> {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/lang");
@@ -189,7 +189,7 @@ fn pages() -> Vec<String> {
         .collect()
 }
 
-/// The blocks of a language of a page.
+/// Returns the code blocks of a page that are tagged with `language`.
 fn blocks<'t>(text: &'t str, language: &str) -> impl Iterator<Item = &'t str> {
     let fence = format!("\n```{language}\n");
     let starts: Vec<usize> = text.match_indices(&fence).map(|(at, _)| at).collect();

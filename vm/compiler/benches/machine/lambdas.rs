@@ -1,7 +1,7 @@
-//! Pure functions of many kinds, in our machine and in QuickJS, on the same source.
+//! Benchmarks pure functions in the VM and in QuickJS, using the same source.
 //!
-//! Ours are called as turns call them: from outside, with frozen data, on an empty heap each time.
-//! QuickJS calls its from a loop of its own, which costs it less.
+//! The VM's functions are called as in a turn: from Rust, with frozen data and an empty heap. QuickJS calls its
+//! functions from a JavaScript loop, which is cheaper.
 
 use std::cell::RefCell;
 
@@ -19,7 +19,7 @@ use crate::memory::allocations;
 use crate::quickjs::QuickJs;
 use crate::table::{Table, count};
 
-/// Calls that share a machine.
+/// Number of calls that share one VM.
 const CALLS: u64 = 16;
 
 const FUNCTIONS: [(&str, &str); 18] = [
@@ -46,7 +46,7 @@ const FUNCTIONS: [(&str, &str); 18] = [
     ("errors", "m => { try { if (m.amount > 10) throw new RangeError('too much'); return 0 } catch (e) { return e.message.length } finally { m.a } }"),
 ];
 
-/// What the functions are given.
+/// The argument passed to every function.
 const ARGUMENT: &str = r#"{
     "type": "ORDER", "user": "u1", "amount": 12.5, "currency": "EUR", "a": 10, "b": 20, "c": 33,
     "email": "ada.lovelace@example.org",
@@ -69,12 +69,12 @@ const ARGUMENT: &str = r#"{
     "numbers": [34, 7, 23, 32, 5, 62, 78, 1, 44, 12, 90, 3, 55, 21, 67, 8, 99, 15, 42, 71, 2, 88, 19, 60, 37, 11]
 }"#;
 
-/// The table of functions, and the geometric mean of how much faster ours are.
+/// Prints the results for all functions and the geometric mean of the speedups.
 pub(crate) fn print() {
     print_some(&FUNCTIONS);
 }
 
-/// The table of some functions, where there are any of these names.
+/// Prints the results for the functions in `names`, if any match.
 pub(crate) fn print_named(names: &[String]) {
     let known = FUNCTIONS.into_iter();
     let named: Vec<_> = known
@@ -90,7 +90,7 @@ fn print_some(functions: &[(&str, &str)]) {
         "function",
         "ours ns",
         "QuickJS ns",
-        "times as fast",
+        "speedup",
         "instructions",
         "allocations",
     ];
@@ -102,7 +102,7 @@ fn print_some(functions: &[(&str, &str)]) {
         let function = Function::new(source);
         let (ours, theirs) = quickjs.with(source, ARGUMENT, |repeat, json| {
             let result = function.call_and_freeze(&argument).to_json();
-            assert_eq!(result, json, "the engines differ about {name}");
+            assert_eq!(result, json, "the engines return different results for {name}");
             let mut memory = Memory::default();
             let mut call = |times: u64| {
                 for round in 0..times.div_ceil(CALLS) {
@@ -135,12 +135,12 @@ fn print_some(functions: &[(&str, &str)]) {
     table.print();
 }
 
-/// A function of our machine, as the run stage has it: frozen, with what it captured.
+/// A compiled function, frozen with its captures as in a deployed program.
 pub(crate) struct Function {
     module: Module,
     function: Data,
     limits: Limits,
-    /// What calls whose result is frozen use one after another, as turns do.
+    /// Memory reused by successive `call_and_freeze` calls, as it is by turns.
     memory: RefCell<Memory>,
 }
 
@@ -174,7 +174,7 @@ impl Function {
         let exports = exports.unwrap_or_else(|_| panic!("the module throws: {}", source.text));
         let exported = machine.array_item(&exports, 0).unwrap();
         let Ok(function) = machine.freeze(&exported, Purpose::Capture) else {
-            panic!("the function cannot be kept: {}", source.text);
+            panic!("cannot freeze the function: {}", source.text);
         };
         drop(machine);
         Function {
@@ -197,20 +197,20 @@ impl Function {
         }
     }
 
-    /// Calls it, and makes data of the result as a state is made.
+    /// Calls the function and freezes the result as worker state.
     pub(crate) fn call_and_freeze(&self, argument: &Data) -> Data {
         let mut memory = self.memory.borrow_mut();
         memory.clear();
         let mut machine = self.machine(&memory);
         let value = self.result(&mut machine, argument);
         let Ok(data) = machine.freeze(&value, Purpose::State) else {
-            panic!("the result cannot be kept");
+            panic!("cannot freeze the result");
         };
         drop(machine);
         data
     }
 
-    /// Allocations of a call, in memory that another one has used.
+    /// Returns the number of allocations of one call after a warm-up call.
     fn allocations(&self, argument: &Data) -> u64 {
         let memory = Memory::default();
         let mut machine = self.machine(&memory);

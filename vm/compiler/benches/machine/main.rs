@@ -1,14 +1,14 @@
-//! Measures the machine on one core, without log or network, and prints tables.
+//! Benchmarks the VM on one core, without a log or network.
 //!
-//! `cargo bench -p troupe-compiler` runs all of it; `cargo bench -p troupe-compiler -- lambdas state` only the named tables: `turns`,
-//! `lambdas`, `state`, `memory`; a name of a function measures it alone. Every figure is a median; `measure` says of what. Functions run against
-//! QuickJS, on the same source, in the same process. Memory is allocated by mimalloc, as in the product.
+//! `cargo bench -p troupe-compiler` prints all tables. Arguments after `--` select tables (`turns`, `lambdas`, `state`,
+//! `memory`) or individual functions. Timings are medians; see `measure`. Functions are compared with QuickJS in the
+//! same process. The allocator is mimalloc, as in the product.
 
 #![allow(
     clippy::unwrap_used,
     clippy::disallowed_methods,
     clippy::disallowed_types,
-    reason = "a program that measures"
+    reason = "benchmark code"
 )]
 
 mod lambdas;

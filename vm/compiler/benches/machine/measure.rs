@@ -1,19 +1,19 @@
-//! Times pieces of work: the median of rounds, taken in turns where there are several pieces.
+//! Times workloads as the median of several rounds, interleaving the workloads being compared.
 //!
-//! What is measured is the CPU time of the thread, so that what else the computer does counts for little.
+//! Uses thread CPU time to reduce the effect of other load on the host.
 
 use std::hint::black_box;
 use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
 
-/// Rounds of each piece. Odd, so that the median is one of them.
+/// Rounds per workload. Odd, so that the median is a measured value.
 const ROUNDS: usize = 21;
 
-/// How long a round takes.
+/// Target duration of a round.
 const ROUND: Duration = Duration::from_millis(10);
 
-/// The nanoseconds of one call of a piece of work.
+/// Returns the median duration of one call in nanoseconds.
 pub(crate) fn nanoseconds<T>(mut work: impl FnMut() -> T) -> f64 {
     let mut many = |times: u64| {
         for _ in 0..times {
@@ -23,7 +23,7 @@ pub(crate) fn nanoseconds<T>(mut work: impl FnMut() -> T) -> f64 {
     medians(&mut [&mut many])[0]
 }
 
-/// The nanoseconds of each piece of work; a piece does its work as often as it is told.
+/// Returns the median nanoseconds per iteration of each workload. A workload takes its iteration count.
 pub(crate) fn medians(pieces: &mut [&mut dyn FnMut(u64)]) -> Vec<f64> {
     let times: Vec<u64> = pieces.iter_mut().map(|piece| calibrated(*piece)).collect();
     let mut rounds = vec![Vec::with_capacity(ROUNDS); pieces.len()];
@@ -35,7 +35,7 @@ pub(crate) fn medians(pieces: &mut [&mut dyn FnMut(u64)]) -> Vec<f64> {
     rounds.iter_mut().map(|rounds| median(rounds)).collect()
 }
 
-/// How often a piece of work has to be done to fill a round.
+/// Returns the number of iterations that fill one round.
 fn calibrated(piece: &mut dyn FnMut(u64)) -> u64 {
     let mut times = 1;
     loop {

@@ -1,4 +1,4 @@
-//! Memory: the allocator that counts, and the table of what idle workers take.
+//! Measures the memory use of idle workers with a counting allocator.
 
 use std::alloc::{GlobalAlloc, Layout};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,10 +11,10 @@ use crate::workers::{ACCOUNT, COUNTER, Runner, TRANSFER};
 static LIVE_BYTES: AtomicU64 = AtomicU64::new(0);
 static ALLOCATIONS: AtomicU64 = AtomicU64::new(0);
 
-/// mimalloc, which counts.
+/// A mimalloc wrapper that counts allocations and live bytes.
 pub(crate) struct Counting;
 
-// SAFETY: every call goes to mimalloc as it came.
+// SAFETY: every call is forwarded to mimalloc unchanged.
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         ALLOCATIONS.fetch_add(1, Ordering::Relaxed);
@@ -38,25 +38,25 @@ unsafe impl GlobalAlloc for Counting {
     }
 }
 
-/// Allocations since the program began.
+/// Returns the number of allocations since the process started.
 pub(crate) fn allocations() -> u64 {
     ALLOCATIONS.load(Ordering::Relaxed)
 }
 
 const WORKERS: usize = 100_000;
 
-/// Bytes of an idle worker, of each kind.
+/// Prints the size of an idle worker of each kind.
 pub(crate) fn print() {
     let mut table = Table::new(
-        "An idle worker, the mean of 100,000",
+        "Size of an idle worker (mean of 100,000)",
         &[
             "worker",
-            "bytes asked for",
+            "allocated bytes",
             "resident bytes",
             "bytes stored",
         ],
     );
-    // All stay until the end: memory that is given back would be taken for free.
+    // Keep all workers alive: reusing freed memory would hide growth of the resident size.
     let mut kept = Vec::new();
     for (name, script) in [
         ("counter", &COUNTER),
@@ -82,7 +82,7 @@ pub(crate) fn print() {
     table.print();
 }
 
-/// What the operating system says of this process, where it is Linux.
+/// Returns the resident size of this process on Linux.
 fn resident_bytes() -> Option<u64> {
     let text = std::fs::read_to_string("/proc/self/statm").ok()?;
     let pages: u64 = text.split(' ').nth(1)?.parse().ok()?;

@@ -1,12 +1,12 @@
-//! The other engine: QuickJS, which calls a function in a loop of its own.
+//! Runs benchmark functions in QuickJS for comparison.
 
 use rquickjs::{Context, Ctx, Function, Runtime, Value};
 
-/// A loop inside the engine, so that its calls cost what calls between its functions cost.
+/// Loops in JavaScript, so that the timing excludes the cost of calls from Rust.
 const LOOP: &str =
     "(f, argument) => times => { let last; while (times-- > 0) last = f(argument); return last }";
 
-/// One context of the engine.
+/// A QuickJS context.
 pub(crate) struct QuickJs {
     context: Context,
 }
@@ -18,8 +18,7 @@ impl QuickJs {
         QuickJs { context }
     }
 
-    /// Gives a function of the engine that calls one with an argument so many times, to be used
-    /// inside; and what the function gives, as JSON.
+    /// Passes `callback` a closure that calls the function a given number of times, and the function's result as JSON.
     pub(crate) fn with<T>(
         &self,
         source: &str,

@@ -1,4 +1,4 @@
-//! Large states, and workers as bytes: what a change costs as the state grows, and what storing costs.
+//! Measures the cost of updating large states and of encoding and decoding workers.
 
 use vm::{Data, Limits, Worker};
 
@@ -7,7 +7,7 @@ use crate::measure::nanoseconds;
 use crate::table::{Table, count};
 use crate::workers::{ACCOUNT, COUNTER, Runner, TRANSFER};
 
-/// Changes of a state, each as an updater.
+/// The updaters to measure, with their labels.
 const CHANGES: [(&str, &str); 5] = [
     ("{ ...s, n: s.n + 1 }", "s => ({ ...s, n: s.n + 1 })"),
     ("{ ...s, [new key]: 1 }", "s => ({ ...s, ['x' + s.n]: 1 })"),
@@ -27,10 +27,10 @@ const CHANGES: [(&str, &str); 5] = [
 
 const SIZES: [usize; 3] = [10, 1_000, 10_000];
 
-/// The tables of states and snapshots.
+/// Prints the state update and snapshot tables.
 pub(crate) fn print() {
     let columns = ["updater", "10", "1,000", "10,000"];
-    let title = "A change of a state with so many properties (items, entries), frozen again: ns";
+    let title = "Updating and freezing a state, by number of properties, items or entries (ns)";
     let mut table = Table::new(title, &columns);
     for (name, source) in CHANGES {
         let mut cells = vec![format!("`{name}`")];
@@ -45,7 +45,7 @@ pub(crate) fn print() {
     snapshots();
 }
 
-/// As many properties, items and entries as is said; only what an updater changes is large.
+/// Builds a state with `size` properties, list items and map entries.
 fn state_of(size: usize) -> Data {
     let maker = "n => {
         const s = { n: 1, list: Array.from({ length: n }, (_, i) => i), map: new Map() }
@@ -57,7 +57,7 @@ fn state_of(size: usize) -> Data {
 
 fn snapshots() {
     let columns = ["worker", "bytes", "store ns", "restore ns"];
-    let mut table = Table::new("A worker as bytes, and back", &columns);
+    let mut table = Table::new("Encoding and decoding a worker", &columns);
     for (name, script) in [
         ("counter", &COUNTER),
         ("account", &ACCOUNT),

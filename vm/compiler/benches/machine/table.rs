@@ -1,6 +1,5 @@
-//! Tables for people to read: columns as wide as what stands in them, numbers on the right.
+//! Prints aligned Markdown tables.
 
-/// A table while it is filled.
 pub(crate) struct Table {
     title: &'static str,
     rows: Vec<Vec<String>>,
@@ -18,7 +17,7 @@ impl Table {
         self.rows.push(cells.to_vec());
     }
 
-    /// Writes it as Markdown to standard output.
+    /// Prints the table to standard output.
     pub(crate) fn print(&self) {
         let columns = 0..self.rows[0].len();
         let widths: Vec<usize> = columns
@@ -45,7 +44,7 @@ impl Table {
     }
 }
 
-/// A number with thousands set apart.
+/// Formats a number with thousands separators.
 pub(crate) fn count(number: f64) -> String {
     let digits = format!("{number:.0}");
     let mut text = String::new();

@@ -1,4 +1,4 @@
-//! Turns per second of whole workers: what a node does for each message, without log and network.
+//! Measures turns per second for complete workers, without a log or network.
 
 use vm::{Data, Worker};
 
@@ -7,12 +7,11 @@ use crate::memory::allocations;
 use crate::table::{Table, count};
 use crate::workers::{ACCOUNT, COUNTER, Runner, Script, TRANSFER};
 
-/// A message that no worker here waits for.
+/// A message that none of the benchmark workers accepts.
 const IGNORED: &str = r#"{"type":"OTHER","amount":1}"#;
 
-/// The table of turns.
 pub(crate) fn print() {
-    let columns = ["turn", "a second", "ns", "allocations", "instructions"];
+    let columns = ["turn", "per second", "ns", "allocations", "instructions"];
     let mut table = Table::new("Turns on one core", &columns);
     measure(&mut table, "counter", &COUNTER, None);
     measure(&mut table, "account", &ACCOUNT, None);
@@ -41,7 +40,7 @@ fn measure(table: &mut Table, name: &str, script: &'static Script, message: Opti
         Some(json) => Data::from_json(json, &runner.limits).unwrap(),
         None => runner.message(),
     };
-    // Until the state is as large as it gets.
+    // Warm up until the state reaches its full size.
     (0..20).for_each(|_| drop(runner.give(&mut worker, message.clone())));
     row(table, name, &runner, &mut worker, |_| message.clone());
 }
@@ -66,7 +65,7 @@ fn row(
     ]);
 }
 
-/// As replay does it: each message is read from its stored bytes.
+/// Measures turns that decode each message from stored bytes, as replay does.
 fn replayed(table: &mut Table) {
     let runner = Runner::new(&ACCOUNT);
     let mut worker = runner.idle_worker("a-4711");
@@ -80,13 +79,13 @@ fn replayed(table: &mut Table) {
     );
 }
 
-/// Which instance a message goes to.
+/// Measures computing the instance key of a message.
 fn key(table: &mut Table) {
     let runner = Runner::new(&ACCOUNT);
     let message = runner.message();
     let key_of = || runner.program.key_of("Account", &message, &runner.limits);
     assert_eq!(key_of().unwrap(), "a-4711");
-    // In memory that another one has used.
+    // The call above has warmed up the memory.
     let before = allocations();
     key_of().unwrap();
     let allocated = allocations() - before;

@@ -1,4 +1,4 @@
-//! The workers that turns, state and memory are measured with, and how they are run.
+//! The worker scripts used by the benchmarks, and a runner for them.
 
 use compiler::compile;
 use vm::{
@@ -6,7 +6,7 @@ use vm::{
     Worker, turn,
 };
 
-/// A worker, what it is sent, and how its state begins.
+/// A worker script with its config and a sample message.
 pub(crate) struct Script {
     pub(crate) name: &'static str,
     pub(crate) text: &'static str,
@@ -23,7 +23,7 @@ pub(crate) static COUNTER: Script = Script {
     message: r#"{"type":"ADD","amount":1}"#,
 };
 
-/// An account with the state that such accounts have: limits, an owner, the last entries, holds.
+/// An account with realistic state: limits, an owner, recent entries and holds.
 pub(crate) static ACCOUNT: Script = Script {
     name: "Account",
     text: "
@@ -55,7 +55,7 @@ pub(crate) static ACCOUNT: Script = Script {
         "merchant":{"name":"Corner shop","country":"GB","category":5411}}"#,
 };
 
-/// A workflow in the middle of its way, as many are while they wait for an answer.
+/// A workflow that is waiting for a quote.
 pub(crate) static TRANSFER: Script = Script {
     name: "Transfer",
     text: "
@@ -93,7 +93,7 @@ impl Runner {
         }
     }
 
-    /// A worker that has started.
+    /// Returns a started worker.
     pub(crate) fn worker(&self, key: &str) -> Worker {
         let address = vm::Address::keyed(self.script.name, key);
         let run = [1; 16];
@@ -106,7 +106,7 @@ impl Runner {
         worker
     }
 
-    /// A worker that has taken some messages, each its own.
+    /// Returns a worker that has processed three separately allocated messages.
     pub(crate) fn idle_worker(&self, key: &str) -> Worker {
         let mut worker = self.worker(key);
         for _ in 0..3 {
@@ -116,12 +116,12 @@ impl Runner {
         worker
     }
 
-    /// The message of the script.
+    /// Returns the script's sample message.
     pub(crate) fn message(&self) -> Data {
         self.message.clone()
     }
 
-    /// A turn with a message.
+    /// Runs one turn with a message.
     pub(crate) fn give(&self, worker: &mut Worker, body: Data) -> Turn {
         let (sender, call) = (Some(vm::Address::keyed("Sender", "one")), None);
         let turn = self.turn(worker, Input::Message { body, sender, call });

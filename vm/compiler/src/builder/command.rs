@@ -1,11 +1,11 @@
-//! A command as data: its name, what it is given, and its options.
+//! The builder's representation of a command: name, arguments and options.
 
 use serde_json::json;
 
 use super::expression::Expr;
 use super::operand::Operand;
 
-/// A command of a worker. It does something where another command or a worker holds it.
+/// A worker command. It has no effect until it is passed to another command or returned as a worker's body.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Command {
     pub(super) name: Name,
@@ -15,11 +15,11 @@ pub struct Command {
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Name {
-    /// A command of the language.
+    /// A global command.
     Global(&'static str),
-    /// `complete`, `fail`: of the worker's helpers.
+    /// A helper from the second parameter of `act`: `complete` or `fail`.
     Helper(&'static str),
-    /// A method of an open loop or the function of an open sequence.
+    /// A method of an enclosing loop, or `done` of an enclosing sequence.
     Of(u32, &'static str),
 }
 
@@ -27,15 +27,15 @@ pub(super) enum Name {
 pub(super) enum Argument {
     Operand(Operand),
     Command(Command),
-    /// A function from a handle to a command; one that does not use it stands without it.
+    /// A function from a handle to a command. An unused parameter is not printed.
     Continuation(u32, Command),
-    /// A function of the run stage.
+    /// A function that executes at run time.
     Function(Vec<u32>, Expr),
-    /// One that is computed from refs: `computeState([a], a => s => …)`.
+    /// A function computed from refs: `computeState([a], a => s => …)`.
     Given(Vec<Operand>, Vec<u32>, Vec<u32>, Expr),
-    /// Commands one after the other: `() => […]`; with `done`, where it is used.
+    /// The body of a sequence: `() => […]`, with a `done` parameter if it is used.
     Body(Option<u32>, Vec<Command>),
-    /// Commands side by side.
+    /// Concurrent branches.
     Branches(Vec<Command>),
     /// The name of a worker of the module.
     Worker(String),
@@ -56,19 +56,19 @@ impl Command {
         self
     }
 
-    /// Gives a `wait_for` or `call` up after so many milliseconds; without `otherwise` the worker fails, then.
+    /// Sets the timeout of a `wait_for` or `call`. Without `otherwise`, the worker fails on timeout.
     #[must_use]
     pub fn timeout(self, milliseconds: impl Into<Operand>) -> Command {
         self.option("timeout", Argument::Operand(milliseconds.into()))
     }
 
-    /// What is done when the time is over, or when what an `attempt` holds has failed.
+    /// Sets the command to run on timeout, or when the body of an `attempt` fails.
     #[must_use]
     pub fn otherwise(self, command: Command) -> Command {
         self.option("otherwise", Argument::Command(command))
     }
 
-    /// Tries a `call` or an `attempt` so often, with longer and longer rests between.
+    /// Sets the maximum number of attempts of a `call` or `attempt`. Retries use increasing backoff.
     #[must_use]
     pub fn retry(self, attempts: u32) -> Command {
         let value = json!({ "attempts": attempts });
@@ -81,7 +81,7 @@ impl Command {
         self.option("as", Argument::Operand(name.into()))
     }
 
-    /// Has the end of a child told to its parent.
+    /// Notifies the parent when the child ends.
     #[must_use]
     pub fn watched(self) -> Command {
         self.option("watch", Argument::Operand(true.into()))
@@ -91,7 +91,7 @@ impl Command {
         self.option("otherwise", Argument::Continuation(variable, command))
     }
 
-    /// The names of the workers that it spawns, at any depth.
+    /// Collects the names of all workers spawned by this command or its descendants.
     pub(super) fn spawned<'c>(&'c self, names: &mut Vec<&'c str>) {
         let options = self.options.iter().map(|(_, argument)| argument);
         for argument in self.arguments.iter().chain(options) {

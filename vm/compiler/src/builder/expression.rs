@@ -1,7 +1,7 @@
-//! Expressions as data: what functions of the run stage compute from their parameters.
+//! Expression trees for the bodies of run-time functions.
 //!
-//! Parameters come from the builder; literals, arithmetic, comparison, fields, objects, lists, conditions and
-//! calls of the language's built-ins put them together. An expression has the value that its script has.
+//! Expressions combine the parameters supplied by the builder with literals, operators and calls to built-ins. An
+//! expression evaluates exactly like the JavaScript that it prints as.
 
 use std::ops::{Add, Div, Mul, Neg, Not, Rem, Sub};
 use std::rc::Rc;
@@ -16,11 +16,11 @@ pub struct Expr(pub(super) Rc<Node>);
 pub(super) enum Node {
     /// JSON.
     Literal(Value),
-    /// A double that JSON has no text for, or `undefined`.
+    /// `undefined`, or a number that JSON cannot represent.
     Name(&'static str),
     /// A parameter of a function.
     Variable(u32),
-    /// A built-in by its name, as `Math.max`.
+    /// A built-in such as `Math.max`.
     Global(String),
     Field(Expr, String),
     Item(Expr, Expr),
@@ -30,7 +30,7 @@ pub(super) enum Node {
     List(Vec<Expr>),
     Object(Vec<Part>),
     Call(Expr, Vec<Expr>),
-    /// The parameter of an arrow: each is the one of its own allocation.
+    /// The parameter of an `Arrow`, identified by the address of its allocation.
     Local,
     /// A function of one parameter, inside an expression.
     Arrow(Expr, Expr),
@@ -56,7 +56,7 @@ pub struct Object {
 }
 
 impl Object {
-    /// `{}`
+    /// Returns an empty object.
     pub fn new() -> Object {
         Object::default()
     }
@@ -77,7 +77,7 @@ impl Object {
     }
 }
 
-/// A list: `[a, b]`.
+/// Returns an array literal: `[a, b]`.
 pub fn list(items: impl IntoIterator<Item = impl Into<Expr>>) -> Expr {
     Expr::of(Node::List(items.into_iter().map(Into::into).collect()))
 }
@@ -87,7 +87,7 @@ pub fn apply<const N: usize>(name: &str, arguments: [Expr; N]) -> Expr {
     global(name).apply(arguments)
 }
 
-/// A built-in by its name: `Math.PI`.
+/// Refers to a built-in by name, such as `Math.PI`.
 pub fn global(name: &str) -> Expr {
     Expr::of(Node::Global(name.to_owned()))
 }
@@ -110,12 +110,12 @@ impl Expr {
         Expr::of(Node::Name("undefined"))
     }
 
-    /// A property: `m.amount`.
+    /// Reads a property: `m.amount`.
     pub fn field(&self, name: &str) -> Expr {
         Expr::of(Node::Field(self.clone(), name.to_owned()))
     }
 
-    /// A property or item whose name is computed: `m[key]`.
+    /// Reads a computed property or array element: `m[key]`.
     pub fn item(&self, key: impl Into<Expr>) -> Expr {
         Expr::of(Node::Item(self.clone(), key.into()))
     }
@@ -137,7 +137,7 @@ impl Expr {
         and = "&&";
         /// `||`
         or = "||";
-        /// `??`: the other where this is `undefined` or `null`.
+        /// `??`
         or_else = "??";
     }
 
@@ -151,8 +151,8 @@ impl Expr {
         self.field(name).apply(arguments)
     }
 
-    /// Calls a method with a function of one parameter: `items.each("filter", |item| …)`, and so `map`, `some`,
-    /// `find`.
+    /// Calls a method that takes a one-parameter callback, such as `map`, `some` or `find`: `items.each("filter",
+    /// |item| …)`.
     pub fn each(&self, name: &str, function: impl FnOnce(Expr) -> Expr) -> Expr {
         let parameter = Expr::of(Node::Local);
         let body = function(parameter.clone());

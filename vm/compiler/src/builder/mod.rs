@@ -1,8 +1,7 @@
-//! Workers from Rust: the commands of the language as functions, with expressions as data.
+//! A Rust API for defining workers without writing JavaScript.
 //!
-//! Before: a program that embeds the runtime and wants no JavaScript. After: the same compiler, bytecode and
-//! machine as for scripts. A module of the builder stands for a script, and is compiled as that script:
-//! [`Module::script`] shows it, and errors name its lines. Leaves to others: all meaning.
+//! A builder module is printed as a script and compiled like any other, so it has the same semantics.
+//! [`Module::script`] returns that script; line numbers in errors refer to it.
 //!
 //! A counter:
 //!
@@ -28,7 +27,7 @@
 //! # Ok::<(), compiler::builder::BuilderError>(())
 //! ```
 //!
-//! An account for each name, which is a key; it refuses what it does not have:
+//! An account, keyed by name, that rejects overdrafts:
 //!
 //! ```
 //! # use serde_json::json;
@@ -59,7 +58,7 @@
 //! # Ok::<(), compiler::builder::BuilderError>(())
 //! ```
 //!
-//! A transfer that gives up after a time:
+//! A transfer with a timeout:
 //!
 //! ```
 //! # use compiler::builder::{Object, act, service};
@@ -80,7 +79,7 @@
 //! # Ok::<(), compiler::builder::BuilderError>(())
 //! ```
 
-//! A function of states, and a worker that waits for it:
+//! Reactive functions, and a worker that waits for the result of one:
 //!
 //! ```
 //! # use serde_json::json;

@@ -1,4 +1,4 @@
-//! A module of workers, as a script and as a program.
+//! Groups workers into a module and compiles it.
 
 use vm::limits::BuildLimits;
 use vm::program::Program;
@@ -8,30 +8,29 @@ use super::names::is_identifier;
 use super::reactive::Reactive;
 use super::worker::Act;
 
-/// Why a module of the builder makes no program: a handle outside its block, a name that is no worker, an
-/// option that there is not. The diagnostics name lines of [`Module::script`].
+/// Compile errors of a builder module, such as a handle used outside its block, an unknown worker or an unknown option.
+/// Line numbers refer to [`Module::script`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the workers do not compile\n{}", .0.join("\n"))]
+#[error("cannot compile the workers\n{}", .0.join("\n"))]
 pub struct BuilderError(pub Vec<String>);
 
-/// Workers that belong together: they may spawn one another.
+/// A set of workers that are compiled together and can spawn each other.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Module {
     pub(super) members: Vec<Member>,
 }
 
-/// What a module has.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Member {
-    /// A worker that is exported.
+    /// An exported worker.
     Worker(Act),
-    /// One that is not.
+    /// A worker that is not exported.
     Child(Act),
     Reactive(Reactive),
 }
 
 impl Member {
-    /// The names that it needs.
+    /// Returns the worker names that this member declares or spawns.
     fn names(&self) -> Vec<&str> {
         match self {
             Member::Worker(act) | Member::Child(act) => act.names(),
@@ -41,7 +40,7 @@ impl Member {
 }
 
 impl Module {
-    /// No workers yet.
+    /// Creates an empty module.
     pub fn new() -> Module {
         Module::default()
     }
@@ -67,16 +66,16 @@ impl Module {
         self
     }
 
-    /// Compiles it.
+    /// Compiles the module.
     ///
     /// # Errors
-    /// What the compiler says of its script.
+    /// Returns an error if a worker name is invalid or the generated script does not compile.
     pub fn compile(&self) -> Result<Program, BuilderError> {
         let names = self.members.iter().flat_map(Member::names);
         let wrong = names.filter(|name| !is_identifier(name));
         let wrong: Vec<String> = wrong
             .map(|name| {
-                format!("`{name}` is no name for a worker: letters, digits and `_`, no digit first")
+                format!("invalid worker name `{name}`; use letters, digits and `_`, and do not start with a digit")
             })
             .collect();
         if !wrong.is_empty() {
@@ -94,10 +93,10 @@ impl Module {
 }
 
 impl Act {
-    /// Compiles a module of this worker alone.
+    /// Compiles a module that contains only this worker.
     ///
     /// # Errors
-    /// What the compiler says of its script.
+    /// See [`Module::compile`].
     pub fn compile(self) -> Result<Program, BuilderError> {
         Module::new().worker(self).compile()
     }

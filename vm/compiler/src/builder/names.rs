@@ -1,6 +1,6 @@
-//! Names: which are identifiers, and which stand for a worker by themselves.
+//! Decides which names can be printed as identifiers or as bare worker addresses.
 
-/// Names that begin with a capital letter and are no workers.
+/// Capitalized globals, which are not worker addresses.
 const GLOBALS: [&str; 22] = [
     "Array",
     "BigInt",
@@ -26,7 +26,7 @@ const GLOBALS: [&str; 22] = [
     "TypeError",
 ];
 
-/// Whether a name can stand in a script as it is.
+/// Returns whether `name` is an ASCII identifier.
 pub(super) fn is_identifier(name: &str) -> bool {
     let mut chars = name.chars();
     let first = chars

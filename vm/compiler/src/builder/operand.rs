@@ -1,22 +1,22 @@
-//! What commands are given: constants, handles, addresses, and refs that read them.
+//! Command operands: constants, handles, addresses and refs.
 
 use serde_json::Value;
 
 use super::expression::Expr;
 
-/// A state, a received message, a child or an item of a list, while its block is open.
+/// A handle to a state, received message, child or list item. Valid only inside its block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Handle(pub(super) u32);
 
-/// A loop that is open: what leaves it or begins it again.
+/// An enclosing loop, used to break out of it or continue it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Loop(pub(super) u32);
 
-/// A sequence that is open: what leaves it.
+/// An enclosing sequence, used to exit it early.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sequence(pub(super) u32);
 
-/// What a command is given: a constant, or something that is known only in a running worker.
+/// A command operand: a constant or a value that is known only at run time.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Operand(pub(super) Kind);
 
@@ -28,34 +28,34 @@ pub(super) enum Kind {
     Myself,
     /// `outbox` or `config`
     Helper(&'static str),
-    /// A name that the script need not say more of.
+    /// The address of a worker or service that the script does not have to declare.
     Service(String),
     Instance(String, Box<Operand>),
     Sender(u32),
     /// The result of a reactive function, as a source.
     Value(String, Vec<Operand>),
-    /// A state that has a name, as a source.
+    /// A named state, as a source.
     StateOf(Box<Operand>, String),
-    /// Sources, parameters, and what is computed from them.
+    /// A source, a parameter and the expression computed from it.
     Read(Box<Operand>, u32, Expr),
     Compute(Vec<Operand>, Vec<u32>, Expr),
-    /// A literal with such parts.
+    /// An object literal whose values are operands.
     Object(Vec<(String, Operand)>),
     List(Vec<Operand>),
 }
 
-/// The address of a worker or service by its name.
+/// Returns the address of a worker or service.
 pub fn service(name: &str) -> Operand {
     Operand(Kind::Service(name.to_owned()))
 }
 
-/// The address of an instance: `NAME/KEY`.
+/// Returns the address of the instance `NAME/KEY`.
 pub fn instance(name: &str, key: impl Into<Operand>) -> Operand {
     Operand(Kind::Instance(name.to_owned(), Box::new(key.into())))
 }
 
 impl Operand {
-    /// An object whose parts may be known only in a running worker.
+    /// Builds an object whose values may be known only at run time.
     pub fn object<const N: usize>(parts: [(&str, Operand); N]) -> Operand {
         let parts = parts
             .into_iter()
@@ -63,7 +63,7 @@ impl Operand {
         Operand(Kind::Object(parts.collect()))
     }
 
-    /// A list of such parts.
+    /// Builds an array whose elements may be known only at run time.
     pub fn list(items: impl IntoIterator<Item = Operand>) -> Operand {
         Operand(Kind::List(items.into_iter().collect()))
     }

@@ -1,7 +1,6 @@
-//! The script of a module: each command on a line of its own, so that errors have a place that says something.
+//! Prints a builder module as a script, one command per line so that diagnostics point to useful locations.
 //!
-//! Variables are numbered in the order in which the builder made them; a parameter that nothing uses is left
-//! out, as one would write it.
+//! Variables are numbered in creation order. Unused trailing parameters are omitted.
 
 use std::collections::BTreeSet;
 use std::fmt::{Display, Formatter};
@@ -18,14 +17,14 @@ use super::operand::{Kind, Operand};
 use super::reactive::Reactive;
 use super::worker::Act;
 
-/// How tightly an expression holds together: what stands inside one that holds tighter is in parentheses.
+/// Operator precedences. An expression is parenthesized inside one of higher precedence.
 const ARROW: u8 = 20;
 const CONDITIONAL: u8 = 30;
 const UNARY: u8 = 150;
 const MEMBER: u8 = 180;
 const PRIMARY: u8 = 200;
 
-/// What printing a worker has come upon.
+/// Tracks the variables and helpers used by the worker being printed.
 #[derive(Default)]
 struct Printer {
     used: BTreeSet<u32>,
@@ -35,13 +34,12 @@ struct Printer {
 }
 
 impl Module {
-    /// The script that it stands for.
+    /// Returns the script that this module compiles as.
     pub fn script(&self) -> String {
         module(self)
     }
 }
 
-/// The whole script.
 fn module(module: &Module) -> String {
     let members = module.members.iter().map(|member| match member {
         Member::Worker(act) => format!("export const {} = {};\n", act.name, worker(act)),
@@ -101,7 +99,7 @@ impl Printer {
         format!("{name}({}{options})", arguments.join(", "))
     }
 
-    /// A last argument with the options, where there are some.
+    /// Prints the options as a trailing argument, if there are any.
     fn options(&mut self, options: &[(&'static str, Argument)], depth: usize) -> String {
         if options.is_empty() {
             return String::new();
@@ -148,8 +146,7 @@ impl Printer {
         format!("[\n{}{}]", lines.collect::<String>(), "  ".repeat(depth))
     }
 
-    /// The parameters of a function whose body has been printed; the last ones are left out where nothing uses
-    /// them.
+    /// Prints a parameter list without its unused trailing parameters. Print the body first, to record the uses.
     fn parameters(&self, numbers: &[u32]) -> String {
         let last = numbers
             .iter()
@@ -167,7 +164,7 @@ impl Printer {
         format!("{} => {body}", self.parameters(parameters))
     }
 
-    /// The body of a function: an object in parentheses, so that it is no block.
+    /// Prints a function body. An object is parenthesized so that it does not parse as a block.
     fn body(&mut self, body: &Expr) -> String {
         let text = self.expression(body, ARROW);
         if text.starts_with('{') {
@@ -177,7 +174,7 @@ impl Printer {
         }
     }
 
-    /// The name of a parameter inside an expression.
+    /// Returns the name of a callback parameter.
     fn local(&mut self, parameter: &Expr) -> String {
         let own = Rc::as_ptr(&parameter.0);
         let known = self.locals.iter().position(|known| *known == own);
@@ -244,7 +241,7 @@ impl Printer {
         format!("v{number}")
     }
 
-    /// An expression inside one that holds as tightly as `inside`.
+    /// Prints an expression in a context of precedence `outer_precedence`.
     fn expression(&mut self, expr: &Expr, inside: u8) -> String {
         let (text, tightness) = self.bare(expr);
         if tightness < inside {
@@ -263,7 +260,7 @@ impl Printer {
             Node::Name(name) => ((*name).to_owned(), PRIMARY),
             Node::Variable(number) => (self.variable(*number), PRIMARY),
             Node::Global(name) if name.split('.').all(is_identifier) => (name.clone(), MEMBER),
-            // No built-in has such a name: the compiler says so.
+            // Not a valid built-in name; the compiler will reject it.
             Node::Global(name) => (format!("globalThis[{}]", quoted(name)), MEMBER),
             Node::Field(object, name) => {
                 let object = self.member(object);
@@ -328,7 +325,8 @@ impl Printer {
         braced(&parts.collect::<Vec<_>>())
     }
 
-    /// What stands before a dot, a bracket or a call. A number would take the dot for its own.
+    /// Prints the operand of a member access or call. Numbers need parentheses, or the dot would parse as a decimal
+    /// point.
     fn member(&mut self, object: &Expr) -> String {
         let wrapped = matches!(
             &*object.0,
@@ -365,7 +363,7 @@ fn tightness(sign: &str) -> u8 {
     }
 }
 
-/// The name of a property of a literal. `__proto__` is one only in brackets.
+/// Prints a property name. `__proto__` is an ordinary property only as a computed key.
 fn property(name: &str) -> String {
     if name == "__proto__" {
         format!("[{}]", quoted(name))

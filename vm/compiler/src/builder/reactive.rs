@@ -1,10 +1,10 @@
-//! Reactive functions, and the sources that a worker waits for.
+//! Builds reactive functions and the sources that a worker can wait for.
 
 use super::expression::{Expr, Node};
 use super::names::is_worker_name;
 use super::operand::{Kind, Operand};
 
-/// A function of sources, which is computed again when one of them changes.
+/// A function that is recomputed whenever one of its sources changes.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Reactive {
     pub(super) name: String,
@@ -12,7 +12,7 @@ pub struct Reactive {
     pub(super) body: Expr,
 }
 
-/// What a reactive function reads.
+/// Gives a reactive function access to its sources.
 #[derive(Debug)]
 pub struct Reader(());
 
@@ -20,7 +20,7 @@ pub struct Reader(());
 #[derive(Clone, Debug, PartialEq)]
 pub struct Source(pub(super) Operand);
 
-/// A reactive function: `name` is what it is read by, the function computes it from its arguments and sources.
+/// Defines the reactive function `name`. `body` computes the result from its arguments and sources.
 pub fn reactive<const N: usize, T: Into<Expr>>(
     name: &str,
     body: impl FnOnce(&Reader, [Expr; N]) -> T,
@@ -38,39 +38,39 @@ pub fn reactive<const N: usize, T: Into<Expr>>(
     }
 }
 
-/// The result of a reactive function, of this module or another: `Exposure("ann")`.
+/// Refers to the result of a reactive function in any module: `Exposure("ann")`.
 pub fn value_of<const N: usize>(name: &str, arguments: [Operand; N]) -> Source {
     Source(Operand(Kind::Value(name.to_owned(), arguments.into())))
 }
 
-/// The state that a worker has named, `undefined` where there is none: `stateOf(worker("Account", id), "balance")`.
+/// Refers to a named state of a worker: `stateOf(worker("Account", id), "balance")`. A missing state is `undefined`.
 pub fn state_of(of: impl Into<Operand>, name: &str) -> Source {
     Source(Operand(Kind::StateOf(Box::new(of.into()), name.to_owned())))
 }
 
 impl Reader {
-    /// The state that the instance of a key has named, `undefined` where there is none.
+    /// Reads a named state of the instance `key`, or `undefined` if there is none.
     pub fn state_of(&self, worker: &str, key: impl Into<Expr>, name: &str) -> Expr {
         let address = call(global("worker"), vec![worker.into(), key.into()]);
         get("stateOf", vec![address, name.into()])
     }
 
-    /// The same of a worker without keys.
+    /// Reads a named state of an unkeyed worker, or `undefined` if there is none.
     pub fn state_of_one(&self, worker: &str, name: &str) -> Expr {
         get("stateOf", vec![named(worker), name.into()])
     }
 
-    /// The result of another reactive function, of this module or another.
+    /// Reads the result of another reactive function in any module.
     pub fn value_of<const N: usize>(&self, name: &str, arguments: [Expr; N]) -> Expr {
         call(global("get"), vec![call(named(name), arguments.into())])
     }
 
-    /// What a service answers; it is asked once for each request.
+    /// Reads the response of a service. Each distinct request is sent once.
     pub fn effect(&self, service: &str, request: impl Into<Expr>) -> Expr {
         get("effect", vec![named(service), request.into()])
     }
 
-    /// The time, in steps of so many milliseconds, 100 at least.
+    /// Reads the time in steps of `milliseconds` (at least 100).
     pub fn clock(&self, milliseconds: u32) -> Expr {
         get("clock", vec![milliseconds.into()])
     }
@@ -89,7 +89,7 @@ fn global(name: &str) -> Expr {
     Expr::of(Node::Global(name.to_owned()))
 }
 
-/// The address of a worker, service or reactive function.
+/// Returns the address of a worker, service or reactive function.
 fn named(name: &str) -> Expr {
     if is_worker_name(name) {
         global(name)

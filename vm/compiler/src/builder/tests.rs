@@ -1,4 +1,4 @@
-//! The builder against scripts: the same tree has the same instructions, commands and functions alike.
+//! Tests that the builder produces the same instructions as the equivalent scripts.
 
 use serde_json::json;
 use vm::limits::BuildLimits;
@@ -9,7 +9,7 @@ use super::{
     value_of,
 };
 
-/// Instructions without the lines of the source, which differ.
+/// Disassembles a program without source line numbers.
 fn instructions(program: &vm::Program) -> String {
     let lines = program.disassemble();
     let lines = lines.lines().map(|line| {
@@ -19,8 +19,8 @@ fn instructions(program: &vm::Program) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// Checks that a module and a script have the same instructions. The script names variables as the builder does:
-/// they are in the table of names, for messages.
+/// Asserts that a module and a script compile to the same instructions. The script must use the builder's variable
+/// names, because programs store names for error messages.
 fn check(module: &Module, twin: &str) {
     let built = module.compile();
     let built = built.unwrap_or_else(|error| panic!("{error}\n{}", module.script()));
@@ -284,7 +284,7 @@ fn what_is_wrong_is_said_with_the_script() {
     assert!(error.contains("builder.js:2:"), "{error}");
     for name in ["not a name", "1st", "", "a = 1; b"] {
         let error = act(name, |w| w.noop()).compile().unwrap_err().to_string();
-        let said = format!("`{name}` is no name for a worker");
+        let said = format!("invalid worker name `{name}`");
         assert!(error.contains(&said), "{error}");
     }
     let odd = act("Odd", |w| {

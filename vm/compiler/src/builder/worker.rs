@@ -1,5 +1,4 @@
-//! The commands: what `act` gives its function makes them. Each is the command of the same name of the
-//! language.
+//! Builds workers and their commands. Each method corresponds to a command of the script API.
 
 use std::cell::Cell;
 
@@ -10,7 +9,7 @@ use super::expression::{Expr, Node};
 use super::operand::{Handle, Kind, Loop, Operand, Sequence};
 use super::reactive::Source;
 
-/// Makes the commands of one worker.
+/// Creates the commands of one worker.
 #[derive(Debug, Default)]
 pub struct Worker {
     numbers: Cell<u32>,
@@ -25,7 +24,7 @@ pub struct Act {
     numbers: u32,
 }
 
-/// A worker: `name` is what it is addressed by, the function makes what it does.
+/// Defines a worker that is addressed as `name` and runs the command returned by `body`.
 pub fn act(name: &str, body: impl FnOnce(&Worker) -> Command) -> Act {
     let worker = Worker::default();
     let body = body(&worker);
@@ -44,13 +43,13 @@ impl Act {
         self
     }
 
-    /// It starts when deployed, or with the first message to a key, and again after its end.
+    /// Makes the worker a daemon: it starts on deploy, or with the first message for a key, and restarts when it ends.
     #[must_use]
     pub fn daemon(self) -> Act {
         self.option("daemon", Argument::Operand(true.into()))
     }
 
-    /// A message to the bare name goes to the instance with this key.
+    /// Sets the function that computes the instance key of a message sent to the worker's name.
     #[must_use]
     pub fn key(mut self, key: impl FnOnce(Expr) -> Expr) -> Act {
         self.numbers += 1;
@@ -59,14 +58,14 @@ impl Act {
         self.option("key", Argument::Function(vec![number], body))
     }
 
-    /// Its name, and those of the workers that it spawns.
+    /// Returns the names of this worker and of the workers that it spawns.
     pub(super) fn names(&self) -> Vec<&str> {
         let mut names = vec![self.name.as_str()];
         self.body.spawned(&mut names);
         names
     }
 
-    /// Any other option of `act`, such as `restart`, `reuse`, `schedule`, `idle`.
+    /// Sets any other option of `act`, such as `restart`, `reuse`, `schedule` or `idle`.
     #[must_use]
     pub fn with(self, option: &'static str, value: impl Into<Value>) -> Act {
         self.option(option, Argument::Operand(value.into().into()))
@@ -111,27 +110,27 @@ impl Worker {
 
     // -- Addresses and refs
 
-    /// The worker itself.
+    /// Returns the worker's own address.
     pub fn myself(&self) -> Operand {
         Operand(Kind::Myself)
     }
 
-    /// Where its output goes.
+    /// Returns the address that receives the worker's output.
     pub fn outbox(&self) -> Operand {
         Operand(Kind::Helper("outbox"))
     }
 
-    /// What the run was started with.
+    /// Returns the config that the run was started with.
     pub fn config(&self) -> Operand {
         Operand(Kind::Helper("config"))
     }
 
-    /// Who sent a message.
+    /// Returns the address of a message's sender.
     pub fn sender(&self, message: Handle) -> Operand {
         Operand(Kind::Sender(message.0))
     }
 
-    /// What a function makes of a state, a message or another ref: `readState`.
+    /// Derives a ref from a state, message or other ref: `readState`.
     pub fn read<T: Into<Expr>>(
         &self,
         source: impl Into<Operand>,
@@ -142,7 +141,7 @@ impl Worker {
         Operand(Kind::Read(Box::new(source.into()), number, body))
     }
 
-    /// What a function makes of several of them: `computeState`.
+    /// Derives a ref from several refs: `computeState`.
     pub fn compute<const N: usize, T: Into<Expr>>(
         &self,
         sources: [impl Into<Operand>; N],
@@ -156,25 +155,25 @@ impl Worker {
 
     // -- Commands
 
-    /// A command that does nothing.
+    /// Does nothing.
     pub fn noop(&self) -> Command {
         Command::new("noop", Vec::new())
     }
 
-    /// Each in order.
+    /// Runs commands in order.
     pub fn sequence(&self, body: impl IntoIterator<Item = Command>) -> Command {
         let body = body.into_iter().collect();
         Command::new("sequence", vec![Argument::Body(None, body)])
     }
 
-    /// Each in order; [`Worker::done`] leaves it from any depth inside.
+    /// Runs commands in order. [`Worker::done`] exits the sequence from any nesting depth.
     pub fn sequence_with(&self, body: impl FnOnce(Sequence) -> Vec<Command>) -> Command {
         let number = self.number();
         let body = body(Sequence(number));
         Command::new("sequence", vec![Argument::Body(Some(number), body)])
     }
 
-    /// Leaves a sequence.
+    /// Exits a sequence.
     pub fn done(&self, sequence: Sequence) -> Command {
         jump(sequence.0, "done")
     }
@@ -185,7 +184,7 @@ impl Worker {
         Command::new("send", operands.map(Argument::Operand).to_vec())
     }
 
-    /// Takes messages until one matches, then goes on with it.
+    /// Consumes messages until one matches, then continues with it.
     pub fn wait_for(
         &self,
         predicate: impl FnOnce(Expr) -> Expr,
@@ -195,7 +194,7 @@ impl Worker {
         Command::new("waitFor", arguments)
     }
 
-    /// The same with a predicate that also sees refs.
+    /// Like [`Worker::wait_for`], but the predicate also receives the values of `refs`.
     pub fn wait_for_given<const N: usize>(
         &self,
         refs: [impl Into<Operand>; N],
@@ -206,8 +205,8 @@ impl Worker {
         Command::new("waitFor", arguments)
     }
 
-    /// Waits until a source has a value that matches, while messages stay in the mailbox, then goes on with it. An
-    /// error of the source fails the command.
+    /// Waits until the value of a source matches, then continues with it. Messages stay in the mailbox meanwhile. The
+    /// command fails if the source has an error.
     pub fn wait_for_value(
         &self,
         source: Source,
@@ -219,7 +218,7 @@ impl Worker {
         Command::new("waitForValue", arguments)
     }
 
-    /// Takes exactly one message: the first command where it matches, else the second.
+    /// Consumes one message and runs `matched` or `otherwise`, depending on the predicate.
     pub fn when(
         &self,
         predicate: impl FnOnce(Expr) -> Expr,
@@ -231,7 +230,7 @@ impl Worker {
         Command::new("when", [vec![predicate], branches.to_vec()].concat())
     }
 
-    /// Branches on the truth of a value.
+    /// Runs `then` if the condition is truthy, and `otherwise` if not.
     pub fn when_state(
         &self,
         condition: impl Into<Operand>,
@@ -243,7 +242,7 @@ impl Worker {
         Command::new("whenState", [vec![condition], branches.to_vec()].concat())
     }
 
-    /// A block with state of its own.
+    /// Runs a block with its own state.
     pub fn with_state(
         &self,
         initial: impl Into<Expr>,
@@ -253,7 +252,7 @@ impl Worker {
         Command::new("withState", vec![initial, self.continuation(body)])
     }
 
-    /// The same with a state that is made from a ref, such as the config.
+    /// Like [`Worker::with_state`], but computes the initial state from a ref such as the config.
     pub fn with_state_from(
         &self,
         source: impl Into<Operand>,
@@ -270,13 +269,13 @@ impl Worker {
         Command::new("withState", vec![initial, self.continuation(body)])
     }
 
-    /// Replaces a state by what a function makes of it.
+    /// Replaces a state with the result of `updater`.
     pub fn modify_state(&self, state: Handle, updater: impl FnOnce(Expr) -> Expr) -> Command {
         let state = Argument::Operand(state.into());
         Command::new("modifyState", vec![state, self.function(updater)])
     }
 
-    /// The same with a function that also sees refs.
+    /// Like [`Worker::modify_state`], but the updater also receives the values of `refs`.
     pub fn modify_state_given<const N: usize>(
         &self,
         state: Handle,
@@ -287,24 +286,24 @@ impl Worker {
         Command::new("modifyState", vec![state, self.given(refs, updater)])
     }
 
-    /// Repeats.
+    /// Repeats a command until the loop is exited.
     pub fn while_loop(&self, body: impl FnOnce(Loop) -> Command) -> Command {
         let number = self.number();
         let body = Argument::Continuation(number, body(Loop(number)));
         Command::new("whileLoop", vec![body])
     }
 
-    /// Leaves a loop, from any depth inside.
+    /// Breaks out of a loop from any nesting depth.
     pub fn leave(&self, repeated: Loop) -> Command {
         jump(repeated.0, "break")
     }
 
-    /// Begins a loop again, from any depth inside.
+    /// Starts the next iteration of a loop from any nesting depth.
     pub fn again(&self, repeated: Loop) -> Command {
         jump(repeated.0, "continue")
     }
 
-    /// Starts a worker of the same module as a child, then goes on with its address.
+    /// Starts a worker of the same module as a child, then continues with its address.
     pub fn spawn(
         &self,
         worker: &str,
@@ -319,12 +318,12 @@ impl Worker {
         Command::new("spawn", arguments)
     }
 
-    /// Ends a worker.
+    /// Terminates a worker.
     pub fn kill(&self, target: impl Into<Operand>) -> Command {
         Command::new("kill", vec![Argument::Operand(target.into())])
     }
 
-    /// Pauses.
+    /// Waits for the given time.
     pub fn delay(&self, milliseconds: impl Into<Operand>) -> Command {
         Command::new("delay", vec![Argument::Operand(milliseconds.into())])
     }
@@ -351,42 +350,42 @@ impl Worker {
         Command::new("call", [operands.to_vec(), vec![then]].concat())
     }
 
-    /// Answers the sender of a message.
+    /// Replies to the sender of a message.
     pub fn reply(&self, message: Handle, body: impl Into<Operand>) -> Command {
         let operands = [message.into(), body.into()];
         Command::new("reply", operands.map(Argument::Operand).to_vec())
     }
 
-    /// Branches side by side, until all have ended.
+    /// Runs branches concurrently until all have finished.
     pub fn parallel(&self, branches: impl IntoIterator<Item = Command>) -> Command {
         let branches = branches.into_iter().collect();
         Command::new("parallel", vec![Argument::Branches(branches)])
     }
 
-    /// Branches side by side, until the first has ended.
+    /// Runs branches concurrently until the first one finishes.
     pub fn race(&self, branches: impl IntoIterator<Item = Command>) -> Command {
         let branches = branches.into_iter().collect();
         Command::new("race", vec![Argument::Branches(branches)])
     }
 
-    /// A command whose failure is given to another.
+    /// Runs `body` and passes its error to `otherwise` if it fails.
     pub fn attempt(&self, body: Command, otherwise: impl FnOnce(Handle) -> Command) -> Command {
         let number = self.number();
         let attempt = Command::new("attempt", vec![Argument::Command(body)]);
         attempt.with_error(number, otherwise(Handle(number)))
     }
 
-    /// A command whose steps are undone when it fails.
+    /// Runs `body` and undoes its completed steps if it fails.
     pub fn saga(&self, body: Command) -> Command {
         Command::new("saga", vec![Argument::Command(body)])
     }
 
-    /// A step of a saga, and how it is undone.
+    /// Defines a saga step and the command that undoes it.
     pub fn compensate(&self, body: Command, undo: Command) -> Command {
         Command::new("compensate", [body, undo].map(Argument::Command).to_vec())
     }
 
-    /// A command for each item of a list.
+    /// Runs a command for each item of a list.
     pub fn for_each(
         &self,
         items: impl Into<Operand>,

@@ -1,4 +1,4 @@
-//! Applies fixes to texts: as many at once as do not touch each other.
+//! Applies non-overlapping fixes to source files.
 
 use std::collections::BTreeMap;
 
@@ -11,27 +11,27 @@ use super::Edits;
 /// A file with some fixes applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Changed {
-    /// Its path.
+    /// The file's path.
     pub path: String,
-    /// The whole text as it is now.
+    /// The complete text after the fixes.
     pub text: String,
-    /// What was done, in the order of the file.
+    /// The fixes that were applied.
     pub applied: Vec<Applied>,
 }
 
 /// A fix that was applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Applied {
-    /// Of what.
+    /// The code of the fixed diagnostic.
     pub code: ErrorCode,
-    /// What it does.
+    /// A description of the fix.
     pub title: String,
-    /// Where, in the text before.
+    /// The position in the original text.
     pub position: Position,
 }
 
-/// The files that the fixes of diagnostics change. Fixes that touch others are left out: look again at the
-/// result, and apply what is left.
+/// Applies the diagnostics' fixes and returns the changed files. A fix that overlaps or adjoins an earlier one is
+/// skipped; compile the result and call this again to apply the rest.
 #[must_use]
 pub fn apply_fixes(sources: &Sources, diagnostics: &[Diagnostic]) -> Vec<Changed> {
     let mut edits: BTreeMap<u32, (Edits, Vec<Applied>)> = BTreeMap::new();
@@ -41,7 +41,7 @@ pub fn apply_fixes(sources: &Sources, diagnostics: &[Diagnostic]) -> Vec<Changed
             continue;
         };
         let (taken, applied) = edits.entry(base).or_default();
-        // The same fix may come with several diagnostics.
+        // Several diagnostics can carry the same fix.
         let touches =
             |(edit, _): &(Span, String)| taken.iter().any(|(other, _)| near(*edit, *other));
         if fix.edits.is_empty() || fix.edits.iter().any(touches) {
@@ -68,7 +68,7 @@ pub fn apply_fixes(sources: &Sources, diagnostics: &[Diagnostic]) -> Vec<Changed
     changed.collect()
 }
 
-/// Whether one edit could change what another means.
+/// Returns whether two spans overlap or adjoin.
 fn near(one: Span, other: Span) -> bool {
     one.start <= other.end && other.start <= one.end
 }
@@ -96,7 +96,7 @@ mod tests {
     use crate::compile_files;
     use vm::BuildLimits;
 
-    /// The text after all passes; panics where it still has errors.
+    /// Applies fixes until none is left. Panics if diagnostics remain.
     fn fixed(text: &str) -> String {
         let mut text = text.to_owned();
         for _ in 0..20 {
@@ -118,7 +118,7 @@ mod tests {
                 }
             }
         }
-        panic!("it goes on for ever: {text}");
+        panic!("the fixes do not converge: {text}");
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! `complete` in a sequence, `loop => loop.break`: a function where a command is wanted.
+//! Fixes a missing call where a command is expected, as in `[complete]` or `loop => loop.break`.
 
 use oxc_ast::AstKind;
 use oxc_ast::ast::{
@@ -10,7 +10,7 @@ use vm::source::Span;
 use super::Edits;
 use crate::syntax::parsed::{File, point};
 
-/// Adds `()` to an element of the list that a call takes; gives the place of the element, too.
+/// Appends `()` to an element of a call's array argument. Also returns the element's span.
 pub(super) fn add_call(file: &File<'_, '_>, call: Span, index: usize) -> Option<(Span, Edits)> {
     let (_, call) = file.find(call, |kind| match kind {
         AstKind::CallExpression(call) => Some(call),
@@ -24,7 +24,7 @@ pub(super) fn add_call(file: &File<'_, '_>, call: Span, index: usize) -> Option<
     called(list.elements.get(index)?.as_expression()?)
 }
 
-/// Adds `()` to what a function literal returns: `loop => loop.break`.
+/// Appends `()` to the body of an arrow function, as in `loop => loop.break`.
 pub(super) fn add_call_to_body(file: &File<'_, '_>, function: Span) -> Option<(Span, Edits)> {
     let (_, arrow) = file.find(function, |kind| match kind {
         AstKind::ArrowFunctionExpression(arrow) => Some(arrow),
@@ -42,7 +42,7 @@ fn called(expression: &Expression<'_>) -> Option<(Span, Edits)> {
     is_name.then(|| (span, vec![(point(span.end), "()".to_owned())]))
 }
 
-/// The array literal of `sequence([…])` or `sequence(() => […])`.
+/// Returns the array literal of `sequence([…])` or `sequence(() => […])`.
 fn list_of<'l, 'a>(argument: &'l Argument<'a>) -> Option<&'l ArrayExpression<'a>> {
     let array = |expression: &'l Expression<'a>| match expression {
         Expression::ArrayExpression(array) => Some(&**array),

@@ -1,4 +1,4 @@
-//! `complete()` without having taken `complete` from the second parameter of `act`.
+//! Fixes the use of a helper such as `complete` that was not destructured from the factory's second parameter.
 
 use oxc_ast::AstKind;
 use oxc_ast::ast::{BindingPattern, CallExpression, Expression, FormalParameters};
@@ -9,7 +9,7 @@ use super::Edits;
 use crate::syntax::HELPERS;
 use crate::syntax::parsed::{File, contains, point};
 
-/// Takes a name from the second parameter of the `act` around it.
+/// Adds the helper at `span` to the second parameter of the enclosing `act` factory.
 pub(super) fn take_helper(file: &File<'_, '_>, span: Span) -> Option<Edits> {
     let name = file.text(span);
     if !HELPERS.contains(&name) {
@@ -25,7 +25,7 @@ pub(super) fn take_helper(file: &File<'_, '_>, span: Span) -> Option<Edits> {
     edits(file, parameters, name, span)
 }
 
-/// The parameters of the factory of `act`, where the place is inside it.
+/// Returns the factory's parameters if `call` is an `act` call whose factory contains `span`.
 fn factory_of<'p, 'a>(
     call: &'p CallExpression<'a>,
     span: Span,

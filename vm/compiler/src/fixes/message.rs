@@ -1,6 +1,6 @@
-//! The shorthands `orderHandle` and `message => state => next`: the message gets a name.
+//! Replaces the shorthands `orderHandle` and `message => state => next` with a named message.
 //!
-//! A wait without a continuation takes the rest of its sequence as one:
+//! If the wait has no continuation, the rest of its sequence becomes one:
 //!
 //! ```text
 //! waitFor(p),                     waitFor(p, order => sequence(() => [
@@ -21,13 +21,13 @@ use crate::syntax::parsed::{File, contains, point};
 
 /// One use of a shorthand.
 enum Use {
-    /// The name, and whether it is also a key: `{ orderHandle }`.
+    /// A handle name. `is_key` is set for a shorthand property: `{ orderHandle }`.
     Name { span: Span, is_key: bool },
     /// The updater, with the name of its first parameter.
     Updater { span: Span, parameter: String },
 }
 
-/// Names the message of a wait, and uses the name where shorthands stood.
+/// Names the message of a wait and replaces the shorthands with that name.
 pub(super) fn name_message(file: &File<'_, '_>, wait: Span, uses: &[Span]) -> Option<Edits> {
     let mut spans = uses.to_vec();
     spans.sort_unstable();
@@ -99,7 +99,7 @@ impl Use {
     }
 }
 
-/// The name that a continuation of the wait, which holds all uses, gives its message.
+/// Returns the message parameter of the continuation that contains all `uses`.
 fn parameter_around(call: &CallExpression<'_>, uses: &[Span]) -> Option<String> {
     let arguments = call.arguments.iter().filter_map(Argument::as_expression);
     let mut around = arguments.filter_map(|argument| match argument {
@@ -119,12 +119,12 @@ fn parameter_around(call: &CallExpression<'_>, uses: &[Span]) -> Option<String> 
     }
 }
 
-/// What stands behind a wait in its sequence.
+/// The commands that follow a wait in its sequence.
 struct Rest {
-    /// From behind the predicate to the end of the wait.
+    /// From the end of the predicate to the end of the wait.
     opening: Span,
     comma: Span,
-    /// The elements behind it.
+    /// The elements after the wait.
     span: Span,
 }
 
@@ -162,7 +162,7 @@ impl Rest {
     }
 }
 
-/// A name for the message that means nothing else in the commands behind it.
+/// Chooses a name for the message that shadows nothing used in the following commands.
 fn name_for(file: &File<'_, '_>, uses: &[Use], rest: Span) -> Option<String> {
     let handles = uses.iter().filter_map(|one| match one {
         Use::Name { span, .. } => file.text(*span).strip_suffix("Handle"),
@@ -183,7 +183,7 @@ fn name_for(file: &File<'_, '_>, uses: &[Use], rest: Span) -> Option<String> {
         .find(|name| !is_reserved(name) && !means_something(file, name, rest))
 }
 
-/// Whether a name is used in a place for something that is declared outside it.
+/// Returns whether a use of `name` inside `region` refers to something declared outside it.
 fn means_something(file: &File<'_, '_>, name: &str, place: Span) -> bool {
     let scoping = file.semantic.scoping();
     file.semantic.nodes().iter().any(|node| {

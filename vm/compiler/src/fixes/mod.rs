@@ -1,8 +1,7 @@
-//! Changes of the text that diagnostics carry: `check --fix` applies them, editors offer them.
+//! Computes automatic fixes for diagnostics, used by `check --fix` and by editors.
 //!
-//! Before: diagnostics and lints, each with its place. After: whoever changes files. Guarantees: a fix keeps the
-//! meaning of what it does not name; where the text is not of a form that is known, there is none. A file is parsed
-//! again only where one of its diagnostics can have a fix.
+//! A fix does not change the meaning of unrelated code, and is offered only for recognized syntax. A file is parsed
+//! again only if one of its diagnostics may have a fix.
 
 mod apply;
 mod call;
@@ -18,10 +17,10 @@ use crate::syntax::parsed::{self, File};
 
 pub use apply::{Applied, Changed, apply_fixes};
 
-/// A change of one file: places in it, and what stands there instead.
+/// Edits to one file: spans and their replacement text.
 type Edits = Vec<(Span, String)>;
 
-/// Gives each diagnostic the fix that there is for it.
+/// Attaches a fix to each diagnostic that has one.
 pub(crate) fn attach(diagnostics: &mut [Diagnostic], sources: &Sources) {
     for at in 0..sources.len() {
         let Some((source, base)) = sources.file(at) else {
@@ -57,7 +56,7 @@ fn may_have_fix(diagnostic: &Diagnostic) -> bool {
     diagnostic.repair.is_some() || code == codes::UNKNOWN_NAME || code == codes::HOST_MISUSE
 }
 
-/// The fix of a diagnostic, and a better place for it where the text shows one.
+/// Computes the fix for a diagnostic, and a more precise span if one is found.
 fn made(
     file: &File<'_, '_>,
     diagnostics: &[Diagnostic],
@@ -73,11 +72,11 @@ fn made(
     match &diagnostic.repair {
         Some(Repair::Element(index)) => {
             let (place, edits) = call::add_call(file, span, *index)?;
-            Some((Some(place), Fix::new("call it", edits)))
+            Some((Some(place), Fix::new("call the function", edits)))
         }
         Some(Repair::Body(body)) => {
             let (place, edits) = call::add_call_to_body(file, local(*body)?)?;
-            Some((Some(place), Fix::new("call it", edits)))
+            Some((Some(place), Fix::new("call the function", edits)))
         }
         Some(Repair::Message(wait)) => {
             let is_sure = |other: &Diagnostic| {
@@ -85,7 +84,7 @@ fn made(
                     || other.code != diagnostic.code
                     || other.repair == diagnostic.repair
             };
-            // A command value may stand behind another wait elsewhere.
+            // A reused command value may follow a different wait elsewhere.
             if !diagnostics.iter().all(is_sure) {
                 return None;
             }
@@ -97,13 +96,13 @@ fn made(
         }
         None if diagnostic.code == codes::HOST_MISUSE => {
             let edits = read::read_property(file, span)?;
-            Some((None, Fix::new("read it with `readState`", edits)))
+            Some((None, Fix::new("read the property with `readState`", edits)))
         }
         None => {
             let edits = helper::take_helper(file, span)?;
             Some((
                 None,
-                Fix::new("take it from the second parameter of `act`", edits),
+                Fix::new("add the helper to the worker function's second parameter", edits),
             ))
         }
     }

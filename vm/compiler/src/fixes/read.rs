@@ -1,4 +1,4 @@
-//! `config.ms` where a value is wanted that only a running worker has.
+//! Fixes property access on a ref, such as `config.ms`, whose value exists only at run time.
 
 use oxc_ast::AstKind;
 use oxc_ast::ast::{Expression, StaticMemberExpression};
@@ -9,7 +9,7 @@ use super::Edits;
 use crate::syntax::parameter_for;
 use crate::syntax::parsed::File;
 
-/// Reads a property of a ref with a selector, where a ref may stand: as an argument, or in a literal.
+/// Rewrites the access as `readState` if a ref is allowed there: as an argument or inside a literal.
 pub(super) fn read_property(file: &File<'_, '_>, span: Span) -> Option<Edits> {
     let (node, member) = file.find(span, |kind| match kind {
         AstKind::StaticMemberExpression(member) => Some(member),

@@ -1,7 +1,6 @@
-//! Assignments: `=`, compound and logical assignment, `++`, `--`, destructuring assignment.
+//! Compiles assignments: `=`, compound and logical assignment, `++`, `--` and destructuring assignment.
 //!
-//! Before: `expressions`. After: `names`, `patterns`, instructions of properties. Guarantees: the
-//! target is evaluated once and before the value; the result is the assigned value.
+//! The target is evaluated once, before the value.
 
 use oxc_ast::ast::{
     AssignmentExpression, AssignmentOperator, AssignmentTarget, ComputedMemberExpression,
@@ -66,7 +65,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// `x = value` and `x += value` whose own value nobody wants; false where it is none of these.
+    /// Compiles `x = value` or `x += value` whose result is unused. Returns false for other forms.
     pub(super) fn assign_discarded(&mut self, assignment: &AssignmentExpression<'a>) -> bool {
         let AssignmentTarget::AssignmentTargetIdentifier(identifier) = &assignment.left else {
             return false;
@@ -83,7 +82,7 @@ impl<'a> Compiler<'a> {
         true
     }
 
-    /// `x++` and `x--` whose value nobody wants; false where it is none of these.
+    /// Compiles `x++` or `x--` whose result is unused. Returns false for other forms.
     pub(super) fn update_discarded(&mut self, update: &UpdateExpression<'a>) -> bool {
         let SimpleAssignmentTarget::AssignmentTargetIdentifier(identifier) = &update.argument
         else {
@@ -197,14 +196,14 @@ impl<'a> Compiler<'a> {
         self.emit(Instruction::SetElement);
     }
 
-    /// `→ value`, the old one where the operator stands behind.
+    /// `→ value`; the postfix form yields the old value.
     pub(super) fn update(&mut self, update: &UpdateExpression<'a>) {
         self.with_slots(|compiler| compiler.update_with_slot(update));
     }
 
     fn update_with_slot(&mut self, update: &UpdateExpression<'a>) {
         let step = step_instruction(update.operator);
-        // The old value waits in a slot while the new one is assigned.
+        // Save the old value in a slot while the new one is assigned.
         let old = if update.prefix {
             None
         } else {

@@ -1,7 +1,6 @@
-//! Calls, method calls, optional calls and `new` of built-ins.
+//! Compiles calls, method calls, optional calls and `new` on built-ins.
 //!
-//! Before: `expressions`, `members`. After: instructions of calls. Guarantees: a call of a built-in
-//! by its name is one instruction; only built-ins see a receiver, since there is no `this`.
+//! A direct call to a built-in is one instruction. Only built-ins see the receiver, because scripts have no `this`.
 
 use oxc_ast::ast::{Argument, CallExpression, Expression, NewExpression};
 use oxc_span::{GetSpan, Span};
@@ -16,17 +15,17 @@ use super::literals::does_nothing;
 use super::members::{Skips, is_value_global};
 use super::refusals::Construct;
 
-/// Arguments of one call in the source, all of which are on the stack at once.
+/// Maximum number of arguments in a call. All of them are on the stack at once.
 const ARGUMENTS_MAX: usize = 10_000;
 
-/// What is below the arguments on the stack.
+/// The values below the arguments on the stack.
 #[derive(Clone, Copy)]
 enum Callee {
     Function,
     ReceiverAndFunction,
-    /// The receiver, and the method by its key.
+    /// The receiver. The method is identified by its key.
     Method(u32),
-    /// Nothing: a built-in by its entry in the table.
+    /// No value. The built-in is identified by its table index.
     Native(u32),
 }
 
@@ -42,7 +41,7 @@ impl<'a> Compiler<'a> {
             self.place(call.callee.span());
             match callee {
                 Callee::ReceiverAndFunction => self.skip_with_receiver(skips),
-                // It is there, and not on the stack.
+                // A built-in always exists and is not on the stack.
                 Callee::Native(_) => {}
                 _ => {
                     let skip = self.jump(Instruction::JumpIfNullish);
@@ -59,8 +58,8 @@ impl<'a> Compiler<'a> {
         self.arguments(&call.arguments, callee, call.span);
     }
 
-    /// The period in `clock("1m")`, or in `clock(STEP)` with a constant text, in milliseconds: a running worker takes
-    /// no text.
+    /// Returns the period of `clock("1m")` or `clock(CONSTANT)` in milliseconds. Duration strings are not accepted at
+    /// run time, so they are converted here.
     fn period_of_clock(&self, call: &CallExpression<'a>) -> Option<u64> {
         let is_clock = match &call.callee {
             Expression::Identifier(name) => {
@@ -79,7 +78,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// Refuses an argument that names a locale or its options, which would change nothing.
+    /// Rejects locale arguments, which would have no effect.
     fn refuse_locale(&mut self, call: &CallExpression<'a>) {
         let Expression::StaticMemberExpression(member) = &call.callee else {
             return;
@@ -132,7 +131,7 @@ impl<'a> Compiler<'a> {
                 }
                 self.object_link(&member.object, member.optional, skips);
                 let key = self.key(name);
-                // The method is read before the arguments: where one of them does anything, that shows.
+                // The method is read before the arguments, which is observable if an argument has side effects.
                 if call.optional || !call.arguments.iter().all(is_idle) {
                     self.place(member.span);
                     self.emit(Instruction::GetMethod(key));

@@ -1,8 +1,6 @@
-//! Functions: arrows, function expressions, declarations, methods; parameters with defaults.
+//! Compiles arrow functions, function expressions, declarations, methods and their parameters.
 //!
-//! Before: `expressions`, `statements`. After: entries of the code's table of functions.
-//! Guarantees: parameters come first in the slots; what inner functions capture is collected while
-//! they are compiled; `async`, generators and `this` are refused by name.
+//! Parameters occupy the first slots. Captures are collected while inner functions are compiled.
 
 use oxc_ast::ast::{
     ArrowFunctionBody, ArrowFunctionExpression, BindingPattern, Expression, FormalParameters,
@@ -67,7 +65,7 @@ impl<'a> Compiler<'a> {
         self.end_function();
     }
 
-    /// The name of a function expression is a variable inside it.
+    /// Binds the name of a function expression inside that function.
     fn bind_own_name(&mut self, function: &Function<'a>) {
         let symbol = function.id.as_ref().and_then(|id| id.symbol_id.get());
         let Some(symbol) = symbol else { return };
@@ -98,7 +96,7 @@ impl<'a> Compiler<'a> {
         self.open.push(OpenFunction::new(function, scope));
     }
 
-    /// Takes the arguments; `own` is the function where it may have a name, which defaults can use.
+    /// Binds the parameters. `own` is set if the function may have a name, which defaults can refer to.
     fn parameters(&mut self, parameters: &FormalParameters<'a>, own: Option<&Function<'a>>) {
         let count = parameters.items.len();
         let slots: Vec<u16> = parameters.items.iter().map(|_| self.new_slot()).collect();
@@ -112,7 +110,7 @@ impl<'a> Compiler<'a> {
         function.parameters = count.min(usize::from(u16::MAX)) as u16;
         function.length = simple.min(usize::from(u16::MAX)) as u16;
         function.has_rest = rest_slot.is_some();
-        // Names of plain parameters live where the arguments are.
+        // Plain parameters use their argument's slot.
         for (item, slot) in parameters.items.iter().zip(&slots) {
             self.claim_slot(&item.pattern, *slot);
         }
@@ -122,7 +120,7 @@ impl<'a> Compiler<'a> {
         if let Some(function) = own {
             self.bind_own_name(function);
         }
-        // Variables inside of patterns get slots before any default runs.
+        // Allocate slots for destructured variables before any default is evaluated.
         let scope = self.current().scope;
         self.enter_parameter_scope(scope, parameters);
         for (item, slot) in parameters.items.iter().zip(&slots) {
@@ -158,7 +156,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// Applies the default, takes patterns apart, and makes the cell of a captured parameter.
+    /// Applies the default, destructures a pattern, and creates the cell of a captured parameter.
     fn parameter(
         &mut self,
         pattern: &BindingPattern<'a>,
@@ -187,8 +185,8 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// Gives the body variables of its own where it declares the function's name again, or parameters that defaults
-    /// keep: those begin with the values of the parameters, and what changes on one side is not seen on the other.
+    /// Creates separate variables if the body redeclares the function's name, or a parameter captured by a default. A
+    /// redeclared parameter starts with the argument's value and then changes independently.
     fn split_parameters(&mut self, body: &FunctionBody<'a>) {
         let variables = self.variables;
         let slots = self.current().slots.iter();
@@ -225,7 +223,7 @@ impl<'a> Compiler<'a> {
         self.emit(Instruction::Return);
     }
 
-    /// Closes the innermost function and makes a closure of it in the one around it.
+    /// Finishes the innermost function and emits its closure in the enclosing function.
     fn end_function(&mut self) {
         let Some(open) = self.open.pop() else { return };
         if self.linked.code.functions.len() >= self.limits.functions as usize {
@@ -243,7 +241,6 @@ impl<'a> Compiler<'a> {
     }
 }
 
-/// Whether an expression is a function literal.
 fn is_function_literal(expression: &Expression<'_>) -> bool {
     expression.is_function()
 }

@@ -1,7 +1,6 @@
-//! What a file exports, and what other files and the build stage get of it.
+//! Compiles exports, for importing files and for the build stage.
 //!
-//! Before: the statements of a file that has run. After: `imports` of later files; for the entry, the array that
-//! function 0 returns. Guarantees: an import is the variable itself, not a copy of its value.
+//! Imports are live bindings, not copies.
 
 use std::collections::BTreeMap;
 
@@ -18,10 +17,10 @@ use vm::source::diagnostic::Diagnostic;
 
 use super::{Compiler, Export, ExportKind};
 
-/// Where the value of an export is.
+/// The target of an export.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Binding {
-    /// A variable of function 0; `cell` where closures share it, `changes` where something assigns it.
+    /// A variable of function 0. `cell` is set if closures share it, `changes` if it is reassigned.
     Slot {
         slot: u16,
         cell: bool,
@@ -29,13 +28,13 @@ pub(super) enum Binding {
     },
     /// All exports of a file.
     Namespace(usize),
-    /// A name of the language.
+    /// A name from the `troupe` module.
     Language(String),
-    /// A type: it has no value.
+    /// A type, which has no value.
     Type,
-    /// Two files export it, and each means another.
+    /// Two `export *` files export different values under this name.
     Ambiguous,
-    /// It could not be made, which has been said.
+    /// The export is invalid; the error has already been reported.
     Refused,
 }
 
@@ -45,18 +44,18 @@ impl Binding {
     }
 }
 
-/// What a file exports.
+/// The exports of a file.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Exports {
     pub(super) names: BTreeMap<String, Binding>,
-    /// Files whose exports are its own too, where it has no other of the name.
+    /// Files re-exported with `export *`. The file's own exports take precedence.
     pub(super) stars: Vec<(usize, Span)>,
-    /// It could not be compiled far enough to know: nothing is said of what it lacks.
+    /// The set of exports is incomplete, so missing exports are not reported.
     pub(super) unknown: bool,
 }
 
 impl<'a> Compiler<'a> {
-    /// Whether this is the file that the user named.
+    /// Returns whether this is the entry file.
     pub(super) fn is_entry(&self) -> bool {
         self.file.index == 0
     }
@@ -72,7 +71,7 @@ impl<'a> Compiler<'a> {
             }
             ExportKind::Statement => {}
         }
-        // A namespace or a name of the language is no worker.
+        // Namespaces and `troupe` names cannot be workers.
         if self.is_entry() && matches!(binding, Binding::Slot { .. }) {
             let export = Export { kind, span };
             self.linked.exported.push((export, binding));
@@ -84,7 +83,7 @@ impl<'a> Compiler<'a> {
         self.export(kind_of(name), span, binding);
     }
 
-    /// Where the value of a variable of this file is, or what its import stands for.
+    /// Returns the binding of a local variable or import.
     fn binding_of(&self, symbol: SymbolId) -> Binding {
         if let Some(name) = self.imports.get(&symbol) {
             return Binding::Language(name.clone());
@@ -184,7 +183,7 @@ impl<'a> Compiler<'a> {
         self.export(ExportKind::Default, span, slot);
     }
 
-    /// `value →`, kept for as long as the program is built.
+    /// `value →`; stores the value in a slot that lives for the whole build.
     pub(super) fn keep_in_slot(&mut self) -> Binding {
         let slot = self.new_slot();
         self.emit(Instruction::SetSlot(slot));
@@ -220,8 +219,8 @@ impl<'a> Compiler<'a> {
             return;
         }
         if export.source.value == "troupe" {
-            let message = "the language has no default or namespace to import";
-            let hint = "leave it out: its names are known in every script";
+            let message = "module `troupe` has no default or namespace export";
+            let hint = "remove this export; the names in `troupe` are global in every script";
             self.report(Diagnostic::error(codes::IMPORT, span, message).with_hint(hint));
             return;
         }
@@ -239,7 +238,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// Adds what other files export through this one: its own names come first.
+    /// Adds the names from `export *`. The file's own exports take precedence.
     pub(super) fn export_stars(&mut self) {
         let own: Vec<String> = self.exports.names.keys().cloned().collect();
         for (target, span) in std::mem::take(&mut self.exports.stars) {
@@ -268,7 +267,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// Whether a name of this file is only ever used as a type.
+    /// Returns whether an import is used only as a type.
     pub(super) fn is_only_type(&self, symbol: SymbolId) -> bool {
         let scoping = self.variables.semantic.scoping();
         let flags: SymbolFlags = self.variables.flags(symbol);
@@ -288,10 +287,10 @@ fn kind_of(name: String) -> ExportKind {
     }
 }
 
-/// A name that comes from two files.
+/// Returns the error for a name that two `export *` files export.
 pub(super) fn ambiguous(name: &str, span: Span) -> Diagnostic {
-    let message = format!("two of the files behind `export *` export `{name}`");
+    let message = format!("`{name}` is ambiguous: more than one `export *` exports it");
     Diagnostic::error(codes::EXPORT_AMBIGUOUS, span, message).with_hint(format!(
-        "say which is meant: `export {{ {name} }} from './file.js'`"
+        "re-export it explicitly: `export {{ {name} }} from './file.js'`"
     ))
 }

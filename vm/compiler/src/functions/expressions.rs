@@ -1,7 +1,6 @@
-//! Expressions: one entry that hands each kind to its file.
+//! Dispatches expressions by kind.
 //!
-//! Before: statements. After: `literals`, `operators`, `members`, `calls`, `assignments`, `closures`.
-//! Guarantees: an expression leaves exactly one value on the stack; types are erased.
+//! Every expression leaves exactly one value on the stack. Types are erased.
 
 use oxc_ast::ast::{ConditionalExpression, Expression, SequenceExpression};
 use oxc_span::GetSpan;
@@ -76,7 +75,7 @@ impl<'a> Compiler<'a> {
         self.refuse_value(construct, expression.span());
     }
 
-    /// An expression whose value nobody wants.
+    /// Compiles an expression whose value is unused.
     pub(super) fn discarded(&mut self, expression: &Expression<'a>) {
         self.place(expression.span());
         match expression {
@@ -89,7 +88,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// `→ value`, where an anonymous function gets a name from where it stands.
+    /// `→ value`; an anonymous function is given `name`.
     pub(super) fn named_expression(&mut self, expression: &Expression<'a>, name: &str) {
         match expression {
             Expression::ArrowFunctionExpression(arrow) => self.arrow(arrow, name),

@@ -1,8 +1,6 @@
-//! The globals of JavaScript: what is there, what is not and why.
+//! Resolves JavaScript globals.
 //!
-//! Before: `names`, `members`, `calls`. After: instructions that name built-ins.
-//! Guarantees: whether a built-in exists is asked of the table of built-ins alone; what it does not
-//! hold is refused at compile time, by name.
+//! The table of built-ins alone determines which ones exist. All others are rejected at compile time.
 
 use oxc_ast::ast::Expression;
 use vm::builtins;
@@ -15,7 +13,7 @@ use vm::text::closest;
 use super::Compiler;
 use super::refusals::Construct;
 
-/// Globals whose functions the table of built-ins may hold.
+/// Globals that may have entries in the table of built-ins.
 pub(super) const NAMES: &[&str] = &[
     "Array",
     "Boolean",
@@ -52,54 +50,55 @@ pub(super) const NAMES: &[&str] = &[
     "uuid",
 ];
 
-/// Globals of other environments, with what to write instead.
+/// Returns the suggested alternative to an unsupported global.
 fn refused(name: &str) -> Option<&'static str> {
     Some(match name {
         "Promise" | "queueMicrotask" => {
-            "a worker waits with commands: `call(F, msg, m => …)`, `parallel([…])`"
+            "use commands for asynchronous work: `call(F, msg, m => …)`, `parallel([…])`"
         }
         "setTimeout"
         | "setInterval"
         | "setImmediate"
         | "clearTimeout"
         | "clearInterval"
-        | "requestAnimationFrame" => "wait with a command: `delay(ms)`",
+        | "requestAnimationFrame" => "use the `delay(ms)` command",
         "fetch" | "XMLHttpRequest" | "WebSocket" | "EventSource" | "navigator" => {
-            "ask the `Http` service: `call(Http, { url }, response => …)`"
+            "call the `Http` service: `call(Http, { url }, response => …)`"
         }
         "URL" | "URLSearchParams" => {
-            "take the text apart with `split`, `encodeURIComponent` and `decodeURIComponent`"
+            "process the string with `split`, `encodeURIComponent` and `decodeURIComponent`"
         }
-        "Intl" => "format the value with functions of your own",
+        "Intl" => "write your own formatting function",
         "AggregateError" => {
-            "put the errors into the `cause` of one: `new Error(text, { cause: errors })`"
+            "pass the errors as the `cause` of one error: `new Error(text, { cause: errors })`"
         }
-        "Symbol" => "use a text as the key",
+        "Symbol" => "use a string as the key",
         "Proxy" | "Reflect" => "read and write properties directly",
         "WeakMap" | "WeakSet" | "WeakRef" | "FinalizationRegistry" => {
             "use an object, `Map` or `Set`"
         }
         "BigInt" | "BigInt64Array" | "BigUint64Array" => {
-            "write a number (whole numbers are exact up to 2 ** 53), or keep the digits as a text"
+            "use a number (integers are exact up to 2 ** 53) or a string of digits"
         }
         "ArrayBuffer" | "SharedArrayBuffer" | "DataView" | "Atomics" | "Int8Array"
         | "Uint8Array" | "Uint8ClampedArray" | "Int16Array" | "Uint16Array" | "Int32Array"
         | "Uint32Array" | "Float16Array" | "Float32Array" | "Float64Array" | "Buffer" => {
             "use an array of numbers"
         }
-        "TextEncoder" | "TextDecoder" => "read units of a text with `charCodeAt`",
+        "TextEncoder" | "TextDecoder" => "read the string's code units with `charCodeAt`",
         "eval" | "Function" => "write the code as a function",
-        "globalThis" | "window" | "global" => "name the value directly",
+        "globalThis" | "window" | "global" => "refer to the value directly",
         "process" | "require" | "module" | "exports" | "Deno" | "Bun" => {
-            "a script has no files, environment or packages; import local modules, and take settings from `config`"
+            "scripts have no access to files, environment variables or packages; import local modules and pass \
+             settings in `config`"
         }
         "document" | "alert" | "prompt" | "localStorage" | "sessionStorage" => {
-            "a worker has no page; send a message"
+            "workers have no browser APIs; send a message instead"
         }
-        "performance" => "use `Date.now()`: the time of the message",
+        "performance" => "use `Date.now()`, which returns the time of the current message",
         "crypto" => "use `uuid()` or `Math.random()`",
         "AbortController" | "Event" | "EventTarget" => {
-            "workers talk by messages: `send`, `waitFor`"
+            "workers communicate through messages: `send`, `waitFor`"
         }
         "Temporal" => "use `Date` and milliseconds",
         "Iterator" | "AsyncIterator" => "use arrays",
@@ -108,29 +107,29 @@ fn refused(name: &str) -> Option<&'static str> {
     })
 }
 
-/// What to write instead of a member that another environment has.
+/// Returns the suggested alternative to an unsupported member of a global.
 fn member_hint(name: &str) -> Option<&'static str> {
     Some(match name {
         "Object.defineProperty"
         | "Object.defineProperties"
         | "Object.create"
-        | "Object.setPrototypeOf" => "make a plain object: `{ ...base, key: value }`",
+        | "Object.setPrototypeOf" => "create a plain object: `{ ...base, key: value }`",
         _ if name.ends_with(".prototype") => {
-            "call the method on a value: `list.map(…)`; what values inherit cannot be changed"
+            "call the method on a value: `list.map(…)`; prototypes cannot be accessed or modified"
         }
         "Object.seal" | "Object.preventExtensions" => {
-            "`Object.freeze` keeps an object as it is; `{ ...object }` is one that can change"
+            "use `Object.freeze` to make an object immutable, or `{ ...object }` for a mutable copy"
         }
         "Array.fromAsync" => "use `Array.from`",
         "console.error" | "console.warn" | "console.info" | "console.debug" => {
-            "write `console.log(…)`"
+            "use `console.log(…)`"
         }
         _ => return None,
     })
 }
 
 impl Compiler<'_> {
-    /// `→ value` of a global, or false where the name is none.
+    /// `→ value` of a global. Returns false if `name` is not a global.
     pub(super) fn read_global(&mut self, name: &str, span: Span) -> bool {
         match name {
             "undefined" => {
@@ -164,17 +163,17 @@ impl Compiler<'_> {
         true
     }
 
-    /// Refuses a global of another environment; false where the name is none.
+    /// Reports an error and returns true if `name` is an unsupported global.
     pub(super) fn refuse_global(&mut self, name: &str, span: Span) -> bool {
         let Some(hint) = refused(name) else {
             return false;
         };
-        let message = format!("`{name}` is not part of the language");
+        let message = format!("`{name}` is not supported");
         self.report(Diagnostic::error(codes::UNSUPPORTED_BUILT_IN, span, message).with_hint(hint));
         true
     }
 
-    /// The global that an expression names, where it does.
+    /// Returns the name of the global that an expression refers to, if any.
     pub(super) fn global_of<'e>(&self, expression: &'e Expression<'_>) -> Option<&'e str> {
         let Expression::Identifier(identifier) = expression else {
             return None;
@@ -184,7 +183,7 @@ impl Compiler<'_> {
         (is_global && (NAMES.contains(&name) || refused(name).is_some())).then_some(name)
     }
 
-    /// The built-in of a name such as `Math.floor`, or an error that names it.
+    /// Looks up a built-in such as `Math.floor`, and reports an error if it does not exist.
     pub(super) fn built_in(&mut self, name: &str, span: Span) -> Option<u32> {
         if builtins::NATIVES.find(name).is_some() {
             return Some(self.native(name));
@@ -205,7 +204,7 @@ impl Compiler<'_> {
         let diagnostic = Diagnostic::error(
             codes::UNSUPPORTED_BUILT_IN,
             span,
-            format!("`{name}` is not part of the language"),
+            format!("`{name}` is not supported"),
         );
         let guess = || {
             closest(name, builtins::NATIVES.names()).map(|guess| format!("did you mean `{guess}`?"))

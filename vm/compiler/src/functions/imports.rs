@@ -1,8 +1,6 @@
-//! Imports: of the language, and of other files by name, as default or as a namespace.
+//! Compiles named, default and namespace imports from `troupe` and from other files.
 //!
-//! Before: `modules`, with the exports of all files that this one imports. After: `names`, which reads an imported
-//! variable as one of this file. Guarantees: a name that a file does not export is an error with a guess; what
-//! was refused stands as `undefined`, so that its uses are no errors too.
+//! An invalid import is bound to `undefined`, so that its uses do not cause further errors.
 
 use oxc_ast::AstKind;
 use oxc_ast::ast::{Expression, ImportDeclaration, ImportDeclarationSpecifier, ImportOrExportKind};
@@ -41,7 +39,7 @@ impl<'a> Compiler<'a> {
                     continue;
                 }
             };
-            // Its types are in no table of names: the declarations for editors have them.
+            // The types in `troupe` exist only in `troupe.d.ts`, so they cannot be looked up.
             let is_type = file == "troupe" && self.is_only_type(symbol);
             if !is_type {
                 let binding = self.imported(file, &wanted, span);
@@ -66,7 +64,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// What a name of another file, or of the language, stands for.
+    /// Resolves a name imported from another file or from `troupe`.
     pub(super) fn imported(&mut self, file: &str, wanted: &str, span: Span) -> Binding {
         if file == "troupe" {
             return self.imported_from_language(wanted, span);
@@ -82,11 +80,11 @@ impl<'a> Compiler<'a> {
             return Binding::Language(wanted.to_owned());
         }
         let diagnostic = if wanted == "default" {
-            let message = "the language has no default or namespace to import";
-            let hint = "name what you use: `import { act, sequence, send } from \"troupe\"`";
+            let message = "module `troupe` has no default or namespace export";
+            let hint = "use named imports: `import { act, sequence, send } from \"troupe\"`";
             Diagnostic::error(codes::IMPORT, span, message).with_hint(hint)
         } else {
-            let message = format!("`{wanted}` is not a name of the language");
+            let message = format!("module `troupe` does not export `{wanted}`");
             let diagnostic = Diagnostic::error(codes::IMPORT, span, message);
             match closest(wanted, self.names.all().iter().copied()) {
                 Some(guess) => diagnostic.with_hint(format!("did you mean `{guess}`?")),
@@ -97,7 +95,7 @@ impl<'a> Compiler<'a> {
         Binding::Refused
     }
 
-    /// What a file exports under a name.
+    /// Resolves a named export of a file.
     fn export_of(&mut self, target: usize, wanted: &str, span: Span) -> Binding {
         let Some(exports) = self.linked.finished.get(&target) else {
             return Binding::Refused;
@@ -133,14 +131,14 @@ impl<'a> Compiler<'a> {
         let hint = match closest(wanted, all.iter().copied()) {
             Some(guess) => format!("did you mean `{guess}`?"),
             None if all.is_empty() => {
-                "it exports nothing: write `export` before what is needed elsewhere".to_owned()
+                "the file has no exports; add `export` to the declaration".to_owned()
             }
             None if wanted == "default" => format!(
-                "it exports {}: `import {{ {} }} from …`",
+                "the file exports {}; use a named import: `import {{ {} }} from …`",
                 listed(&all),
                 all[0]
             ),
-            None => format!("it exports {}", listed(&all)),
+            None => format!("the file exports {}", listed(&all)),
         };
         Diagnostic::error(codes::EXPORT_MISSING, span, message).with_hint(hint)
     }
@@ -156,7 +154,8 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// `ns.name` is that variable of the file. An object is made only where something else is done with `ns`.
+    /// Binds a namespace import. `ns.name` compiles to the variable itself; an object is created only if `ns` is used
+    /// as a value.
     fn bind_namespace(&mut self, symbol: SymbolId, target: usize) {
         self.namespaces.insert(symbol, target);
         if let Some(use_as_value) = self.use_as_value(symbol) {
@@ -168,7 +167,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// The first use of a namespace that is not the read of a member by its name, nor another export of it.
+    /// Returns the first use of a namespace other than a static member access or a re-export.
     fn use_as_value(&self, symbol: SymbolId) -> Option<oxc_span::Span> {
         let semantic = self.variables.semantic;
         let references = semantic.scoping().get_resolved_references(symbol);
@@ -185,7 +184,7 @@ impl<'a> Compiler<'a> {
         spans.next()
     }
 
-    /// `→ object` with all exports of a file, frozen, in the order of their names.
+    /// `→ object`: a frozen object with all exports of a file, sorted by name.
     fn namespace_object(&mut self, target: usize, span: Span) {
         let exports = self
             .linked
@@ -200,10 +199,10 @@ impl<'a> Compiler<'a> {
             }
             if let Binding::Slot { changes: true, .. } = binding {
                 let message =
-                    format!("the namespace is used as a value, and its export `{name}` changes");
+                    format!("cannot use this namespace as a value because its export `{name}` is reassigned");
                 self.report(
                     Diagnostic::error(codes::CHANGING_NAMESPACE, span, message).with_hint(format!(
-                        "read what you need by name, as in `ns.{name}`, or export a function that gives its value"
+                        "access members by name, as in `ns.{name}`, or export a function that returns the value"
                     )),
                 );
             }
@@ -218,7 +217,7 @@ impl<'a> Compiler<'a> {
         self.emit(Instruction::CallNative { arguments, native });
     }
 
-    /// `→ value` of an export of any file, from anywhere in this one.
+    /// `→ value` of an export of any file.
     pub(super) fn read_binding(&mut self, binding: &Binding, name: &str, span: Span) {
         match binding {
             Binding::Slot { slot, cell, .. } => self.read_root_slot(*slot, *cell, name, span),
@@ -230,7 +229,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// The file whose exports an expression stands for.
+    /// Returns the file that a namespace expression refers to.
     pub(super) fn namespace_of(&self, expression: &Expression<'a>) -> Option<usize> {
         match expression {
             Expression::Identifier(identifier) => {
@@ -261,7 +260,7 @@ impl<'a> Compiler<'a> {
     }
 }
 
-/// A list for people.
+/// Formats up to eight names for a diagnostic.
 fn listed(names: &[&str]) -> String {
     const SHOWN_MAX: usize = 8;
     let shown: Vec<String> = names

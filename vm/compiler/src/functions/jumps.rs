@@ -1,7 +1,7 @@
-//! `break`, `continue`, `return`, and what they leave on their way: handlers and `finally` blocks.
+//! Compiles `break`, `continue` and `return`, including exits through `try` and `finally` blocks.
 //!
-//! Before: `statements`, `loops`, `switches`, `tries`. Guarantees: operands are never left on the
-//! stack by a jump (iterators and the like live in slots); a `finally` runs exactly once on each way.
+//! A jump never leaves operands on the stack, because iterators and other temporaries live in slots. A `finally` block
+//! runs exactly once on every path.
 
 use vm::bytecode::Instruction;
 use vm::codes;
@@ -10,35 +10,35 @@ use vm::source::diagnostic::Diagnostic;
 
 use super::Compiler;
 
-/// Something around the current place that a jump may go to or must leave.
+/// An enclosing construct that a jump can target or must exit.
 #[derive(Debug)]
 pub(super) enum Context {
-    /// A loop: `break` and `continue` go here.
+    /// A loop: the target of `break` and `continue`.
     Loop {
         labels: Vec<String>,
         breaks: Vec<usize>,
         continues: Vec<usize>,
     },
-    /// A `switch`: `break` goes here.
+    /// A `switch`: the target of `break`.
     Switch {
         labels: Vec<String>,
         breaks: Vec<usize>,
     },
-    /// A labelled statement that is neither: `break label` goes here.
+    /// Any other labelled statement: the target of `break label`.
     Labelled {
         labels: Vec<String>,
         breaks: Vec<usize>,
     },
-    /// The block of a `try` with `catch`: leaving it takes its handler down.
+    /// A `try` block with `catch`. Exiting it pops its handler.
     Handler,
-    /// The blocks of a `try` with `finally`: leaving them goes through it.
+    /// The `try` and `catch` blocks before a `finally`. Exiting them runs the `finally` block.
     Finally(Finally),
 }
 
 /// The state of a `try … finally`.
 #[derive(Debug)]
 pub(super) struct Finally {
-    /// Slot of how the blocks ended: 0 by themselves, 1 by a throw, else 2 + index of `exits`.
+    /// Slot for the completion type: 0 for normal, 1 for a throw, otherwise 2 + the index in `exits`.
     pub(super) kind: u16,
     /// Slot of the thrown or returned value.
     pub(super) value: u16,
@@ -47,12 +47,12 @@ pub(super) struct Finally {
     pub(super) jumps: Vec<usize>,
 }
 
-/// Where a jump leads.
+/// The destination of a jump.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Exit {
     /// Out of the loop, switch or label; `None` is the innermost loop or switch.
     Break(Option<String>),
-    /// To the next round of the loop; `None` is the innermost.
+    /// To the next iteration of the loop; `None` is the innermost.
     Continue(Option<String>),
     /// Out of the function, with the value on the stack.
     Return,
@@ -78,7 +78,7 @@ impl Context {
 }
 
 impl Compiler<'_> {
-    /// Emits the way out. For `Return` the value is on the stack.
+    /// Emits a jump out of the enclosing constructs. For `Return`, the value is on the stack.
     pub(super) fn exit(&mut self, exit: &Exit, span: Span) {
         let mut at = self.current().contexts.len();
         while at > 0 {
@@ -130,12 +130,12 @@ impl Compiler<'_> {
             self.report(Diagnostic::error(
                 codes::BAD_JUMP,
                 span,
-                "there is no loop or label here to jump to",
+                "no enclosing loop or label to jump to",
             ));
         }
     }
 
-    /// Closes a context and gives its jumps to break and to continue.
+    /// Pops the innermost context and returns its pending `break` and `continue` jumps.
     pub(super) fn close_context(&mut self) -> (Vec<usize>, Vec<usize>) {
         match self.current().contexts.pop() {
             Some(Context::Loop {
@@ -148,7 +148,7 @@ impl Compiler<'_> {
         }
     }
 
-    /// Lets the jumps to `continue` of the innermost loop go to the next instruction.
+    /// Points the innermost loop's `continue` jumps at the next instruction.
     pub(super) fn land_continues(&mut self) {
         let continues = match self.current().contexts.last_mut() {
             Some(Context::Loop { continues, .. }) => std::mem::take(continues),

@@ -1,9 +1,7 @@
-//! What the files of a program share while they are compiled one behind the other: the tables of the code, the
-//! function that runs them all, and what each exports.
+//! State shared by all files of a program during compilation: code tables, the root function and exports.
 //!
-//! Before: a file that has been compiled. After: the next, or the build stage. Guarantees: tables hold each
-//! entry once; what a file left behind has the places of the whole program, though each file is compiled as if it
-//! stood alone.
+//! Table entries are deduplicated. Each file is compiled with file-relative spans, which are then shifted to
+//! program-wide offsets.
 
 use std::collections::BTreeMap;
 
@@ -19,22 +17,21 @@ use vm::text::Text;
 use super::exports::{Binding, Exports};
 use super::{Export, Module, OpenFunction};
 
-/// Diagnostics that are kept at most.
+/// Maximum number of diagnostics retained.
 const DIAGNOSTICS_MAX: usize = 100;
 
-/// What all files share.
 #[derive(Default)]
 pub(super) struct Linked {
     pub(super) code: Code,
     pub(super) diagnostics: Vec<Diagnostic>,
     pub(super) names_used: Vec<(String, Span)>,
-    /// Comments that silence lints.
+    /// Spans of `troupe-ignore` comments.
     pub(super) ignores: Vec<Span>,
-    /// What the entry exports, with where each value is.
+    /// The exports of the entry file, with their bindings.
     pub(super) exported: Vec<(Export, Binding)>,
-    /// Function 0, which runs the files one behind the other: so they can share variables.
+    /// Function 0, which evaluates all files in order so that they can share variables.
     pub(super) root: Option<OpenFunction>,
-    /// What the files exported that have been compiled.
+    /// The exports of the files compiled so far.
     pub(super) finished: BTreeMap<usize, Exports>,
     pub(super) instructions: usize,
     keys: BTreeMap<Text, u32>,
@@ -44,7 +41,7 @@ pub(super) struct Linked {
     ambients: BTreeMap<String, u32>,
 }
 
-/// How much there was before a file.
+/// Table lengths before a file is compiled.
 #[derive(Clone, Copy)]
 pub(super) struct Mark {
     functions: usize,
@@ -73,7 +70,7 @@ impl Linked {
         }
     }
 
-    /// Goes on without a file that cannot be compiled.
+    /// Records the errors of a file that cannot be compiled and marks its exports as unknown.
     pub(super) fn without(mut self, file: usize, errors: Vec<Diagnostic>) -> Linked {
         errors.into_iter().for_each(|error| self.report(error));
         let exports = Exports {
@@ -84,7 +81,7 @@ impl Linked {
         self
     }
 
-    /// How much there is now.
+    /// Returns the current table lengths.
     pub(super) fn mark(&self) -> Mark {
         let root = self.root.as_ref();
         Mark {
@@ -97,7 +94,7 @@ impl Linked {
         }
     }
 
-    /// Gives all that a file added its place behind the files before.
+    /// Shifts all spans added after `since` by the file's base offset.
     pub(super) fn shift(&mut self, since: Mark, base: u32) {
         let shift = |span: &mut Span| *span = span.shifted(base);
         for function in &mut self.code.functions[since.functions..] {
@@ -125,7 +122,7 @@ impl Linked {
         }
     }
 
-    /// The whole, once the entry has been compiled.
+    /// Returns the finished module. Call this after compiling the entry file.
     pub(super) fn finish(mut self) -> Result<Module, Vec<Diagnostic>> {
         let has_errors = self
             .diagnostics
@@ -150,7 +147,7 @@ impl Linked {
         })
     }
 
-    /// Lists the built-in that others of the program need, but that no script names.
+    /// Adds a built-in that other built-ins of the program need but that scripts never name.
     fn list_unnamed(&mut self) {
         let named = |maker: &&str| {
             self.keys.contains_key(&Text::from(*maker)) || self.natives.contains_key(*maker)
@@ -160,26 +157,26 @@ impl Linked {
         }
     }
 
-    /// Verifies and links the functions, as is done again wherever the program is read.
+    /// Verifies and links the code, as is done whenever a program is loaded.
     fn check_code(&mut self) -> Result<(), Box<Diagnostic>> {
         self.list_unnamed();
         let checked = match vm::bytecode::verify::verify(&mut self.code) {
             Err(VerifyError::Operands { function }) => {
                 let span = self.code.functions[function as usize].span;
-                let message = "a function keeps too many values at once";
+                let message = "this function needs too many temporary values";
                 let diagnostic = Diagnostic::error(codes::LIMIT_PROGRAM, span, message);
                 return Err(Box::new(
-                    diagnostic.with_hint("give parts of it names: `const part = …`"),
+                    diagnostic.with_hint("assign subexpressions to variables: `const part = …`"),
                 ));
             }
             Err(error) => Err(error.to_string()),
             Ok(()) => {
                 let linked = self.code.link();
-                linked.map_err(|name| format!("`{name}` is not there"))
+                linked.map_err(|name| format!("unknown built-in `{name}`"))
             }
         };
         checked.map_err(|error| {
-            let message = format!("the compiler made code that its own check refuses ({error})");
+            let message = format!("the compiler generated invalid bytecode ({error})");
             Box::new(Diagnostic::error(codes::INTERNAL, Span::default(), message))
         })
     }

@@ -1,7 +1,6 @@
-//! Literals: texts, templates, arrays, objects.
+//! Compiles string, template, regular expression, array and object literals.
 //!
-//! Before: `expressions`. Guarantees: lone surrogates of the source survive; an object literal with
-//! plain keys is one instruction; methods are functions without `this`.
+//! Lone surrogates in the source are preserved. An object literal with static keys is built by one instruction.
 
 use oxc_ast::ast::{
     ArrayExpression, ArrayExpressionElement, Expression, ObjectExpression, ObjectProperty,
@@ -23,11 +22,11 @@ use super::refusals::Construct;
 pub(super) enum Key<'e, 'a> {
     /// Known at compile time.
     Plain(Text),
-    /// To be computed.
+    /// Computed at run time.
     Computed(&'e oxc_ast::ast::Expression<'a>),
 }
 
-/// How many parts of a literal are on the stack at once, at most.
+/// Maximum number of a literal's elements on the stack at once.
 const AT_ONCE: u16 = 1000;
 
 impl<'a> Compiler<'a> {
@@ -61,7 +60,7 @@ impl<'a> Compiler<'a> {
             if let Some(expression) = template.expressions.get(at) {
                 self.expression(expression);
                 parts += 1;
-                // What a part is as a text shows where a later one does anything.
+                // Convert this part to a string now if a later part has side effects, which could change the result.
                 if last_that_acts.is_some_and(|last| at < last) {
                     self.place(template.span);
                     self.emit(Instruction::Template(1));
@@ -77,10 +76,10 @@ impl<'a> Compiler<'a> {
         self.emit(Instruction::Template(parts));
     }
 
-    /// A new regular expression each time; its pattern is checked here.
+    /// Validates the pattern and emits code that creates a new `RegExp` on each evaluation.
     pub(super) fn regular_expression(&mut self, literal: &RegExpLiteral<'a>) {
         let pattern = Text::from(literal.regex.pattern.text.as_str());
-        // The parser of the script has refused flags that are none, or exclude each other.
+        // The parser has already rejected unknown and conflicting flags.
         let flags = Flags::parse(&literal.regex.flags.to_inline_string()).unwrap_or_default();
         let data = Data::regular_expression(pattern, flags);
         if let Data::RegExp(expression) = &data
@@ -140,7 +139,7 @@ impl<'a> Compiler<'a> {
 
     pub(super) fn object(&mut self, object: &ObjectExpression<'a>) {
         let plain: Option<Vec<Text>> = object.properties.iter().map(plain_key).collect();
-        // Keys of a template differ, so that its values and its properties are the same in number.
+        // Template keys must be distinct, so that there is one value for each property.
         let is_template = |keys: &Vec<Text>| {
             let mut sorted = keys.clone();
             sorted.sort();
@@ -204,7 +203,7 @@ impl<'a> Compiler<'a> {
         self.named_expression(&property.value, name);
     }
 
-    /// The key of a property, refused where the language has no such keys.
+    /// Returns the key of a property. Rejects private names.
     pub(super) fn property_key<'e>(
         &mut self,
         key: &'e PropertyKey<'a>,
@@ -232,7 +231,7 @@ fn plain_key(property: &ObjectPropertyKind<'_>) -> Option<Text> {
     }
 }
 
-/// A key that is known at compile time.
+/// Returns the key if it is known at compile time.
 pub(super) fn static_key(key: &PropertyKey<'_>, computed: bool) -> Option<Text> {
     match key {
         PropertyKey::StaticIdentifier(name) if !computed => Some(Text::from(name.name.as_str())),
@@ -246,8 +245,8 @@ pub(super) fn static_key(key: &PropertyKey<'_>, computed: bool) -> Option<Text> 
     }
 }
 
-/// The text that the parser found. It writes a lone surrogate as U+FFFD and four hexadecimal
-/// digits, and U+FFFD itself as U+FFFD and `fffd`, where it says that there are lone surrogates.
+/// Decodes a string from the parser. If `lone_surrogates` is set, the parser has encoded each lone surrogate as U+FFFD
+/// followed by four hex digits, and U+FFFD itself as U+FFFD followed by `fffd`.
 pub(super) fn source_text(found: &str, lone_surrogates: bool) -> Text {
     if !lone_surrogates {
         return Text::from(found);
@@ -272,7 +271,7 @@ pub(super) fn source_text(found: &str, lone_surrogates: bool) -> Text {
     Text::from_units(&units)
 }
 
-/// Whether computing an expression can neither throw nor change anything.
+/// Returns whether evaluating an expression can neither throw nor have side effects.
 pub(super) fn does_nothing(expression: &Expression<'_>) -> bool {
     match expression {
         Expression::BooleanLiteral(_)

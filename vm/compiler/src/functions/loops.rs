@@ -1,7 +1,7 @@
-//! Loops: `while`, `do`, `for`, `for…in`, `for…of`.
+//! Compiles `while`, `do`, `for`, `for…in` and `for…of` loops.
 //!
-//! Before: `statements`. Guarantees: each round of a `for` has its own `let` variables where closures
-//! capture them; iterators live in slots, so that leaving a loop needs no clean-up.
+//! Each iteration of a `for` loop gets fresh `let` variables if closures capture them. Iterators live in slots, so
+//! exiting a loop needs no cleanup.
 
 use oxc_ast::ast::{
     DoWhileStatement, Expression, ForInStatement, ForOfStatement, ForStatement, ForStatementInit,
@@ -72,7 +72,7 @@ impl<'a> Compiler<'a> {
                 }
                 None => {}
             }
-            // What the head's own closures see stays as it is before the first round.
+            // Closures created in the initializer keep the bindings from before the first iteration.
             for slot in &renewed {
                 compiler.emit(Instruction::RenewCell(*slot));
             }
@@ -99,7 +99,7 @@ impl<'a> Compiler<'a> {
         });
     }
 
-    /// The slots of declared `let` variables that are in cells.
+    /// Returns the slots of the declared `let` variables that are stored in cells.
     fn cells_of(&mut self, declaration: &VariableDeclaration<'a>) -> Vec<u16> {
         if declaration.kind.is_var() {
             return Vec::new();
@@ -148,7 +148,7 @@ impl<'a> Compiler<'a> {
         labels: Vec<String>,
     ) {
         self.with_slots(|compiler| {
-            // The variables of the loop are declared, but not usable, while the iterable is computed.
+            // The loop variables are in their temporal dead zone while the iterable is evaluated.
             compiler.with_slots(|compiler| {
                 compiler.enter_scope(parts.scope);
                 compiler.expression(parts.right);
@@ -176,7 +176,7 @@ impl<'a> Compiler<'a> {
         });
     }
 
-    /// Lets a scope that was entered be entered again.
+    /// Removes a scope's variables so that it can be entered again.
     fn forget_scope(&mut self, scope: Option<ScopeId>) {
         let Some(scope) = scope else { return };
         let scoping = self.variables.semantic.scoping();

@@ -1,7 +1,6 @@
-//! Members: `a.b`, `a[b]`, `a?.b`, `delete`.
+//! Compiles member access (`a.b`, `a[b]`, `a?.b`) and `delete`.
 //!
-//! Before: `expressions`. After: instructions of properties. Guarantees: an optional chain that meets
-//! `undefined` or `null` skips all of the rest of the chain and is `undefined`.
+//! An optional chain that encounters `undefined` or `null` skips its remaining links and yields `undefined`.
 
 use oxc_ast::ast::{ChainElement, ChainExpression, Expression, UnaryExpression};
 use oxc_span::{GetSpan, Span};
@@ -10,7 +9,7 @@ use vm::bytecode::Instruction;
 use super::Compiler;
 use super::refusals::Construct;
 
-/// Jumps out of the optional chain that is being compiled, for links that met nothing.
+/// Pending short-circuit jumps of the optional chain being compiled.
 #[derive(Debug, Default)]
 pub(super) struct Skips(pub(super) Vec<usize>);
 
@@ -52,7 +51,7 @@ impl<'a> Compiler<'a> {
         self.skip_to(Instruction::Undefined, &skips);
     }
 
-    /// Where the chain was skipped, the result is what `otherwise` pushes.
+    /// Ends a chain. If it short-circuited, `otherwise` pushes the result.
     fn skip_to(&mut self, otherwise: Instruction, skips: &Skips) {
         if skips.0.is_empty() {
             return;
@@ -133,7 +132,7 @@ impl<'a> Compiler<'a> {
         self.emit(Instruction::GetElement);
     }
 
-    /// `→ object`, or skips the chain where it is optional and there is none.
+    /// `→ object`, or short-circuits if the link is optional and the object is nullish.
     pub(super) fn object_link(
         &mut self,
         object: &Expression<'a>,
@@ -192,7 +191,7 @@ impl<'a> Compiler<'a> {
     }
 }
 
-/// `undefined.x` and the like are reads from a value, not from a namespace.
+/// Returns whether a global is a value, such as `undefined`, rather than a namespace.
 pub(super) fn is_value_global(expression: &Expression<'_>) -> bool {
     let Expression::Identifier(identifier) = expression else {
         return false;

@@ -1,9 +1,8 @@
-//! From the text of a program's files to code.
+//! Compiles the files of a program to bytecode. The build stage then runs function 0, the module body.
 //!
-//! Before: the files in the order in which they run. After: the build stage, which runs function 0 of the code (the module).
-//! Guarantees: total; several errors in one run, each with a place and a hint; what is not part of
-//! the language is refused by name; TypeScript types are erased. The tables of the code hold each entry once; indices
-//! fit their instructions, or the program is refused; each instruction knows its place in the source.
+//! Compilation never panics and reports multiple errors in one pass. Unsupported syntax is rejected and TypeScript
+//! types are erased. A program is rejected if a table index does not fit its instruction. Every instruction maps to a
+//! source span.
 
 mod assignments;
 mod calls;
@@ -46,54 +45,52 @@ use jumps::Context;
 use linked::Linked;
 use variables::Variables;
 
-/// What the compiler asks about free identifiers that are neither globals of JavaScript, nor begin
-/// with a capital letter, nor are the `…Handle` shorthand.
+/// Resolves free identifiers other than JavaScript globals, capitalized worker names and `…Handle` shorthands.
 pub trait Names {
-    /// Whether the name belongs to the language (`act`, `sequence`, `send`, …): the machine then
-    /// asks `Host::ambient` for its value each time it is read.
+    /// Returns whether `name` is part of the script API (`act`, `sequence`, `send`, …). The VM gets its value from
+    /// `Host::ambient` on each read.
     fn is_ambient(&self, name: &str) -> bool;
 
-    /// What to do about an unknown name, where there is something better to say than a name that
-    /// looks alike (`complete`: "take it from `act`'s second parameter").
+    /// Returns a specific hint for an unknown name, such as `complete`. It replaces the spelling suggestion.
     fn hint(&self, name: &str) -> Option<String>;
 
-    /// Whether the name belongs to the language but not yet to this version: it is refused as such.
+    /// Returns whether `name` is reserved for a feature that this version does not have.
     fn comes_later(&self, _: &str) -> bool {
         false
     }
 
-    /// All names for which `is_ambient` holds, for guesses.
+    /// Returns all ambient names, for spelling suggestions.
     fn all(&self) -> &[&str] {
         &[]
     }
 }
 
-/// What the files of a program compile to. Function 0 of the code takes no arguments and returns an array with
-/// one item for each of `exports`, which are those of the entry.
+/// The compiled files of a program. Function 0 takes no arguments and returns an array with one element for each of
+/// `exports`.
 #[derive(Debug)]
 pub struct Module {
-    /// The code, linked.
+    /// The linked code.
     pub code: Code,
-    /// What the items of the result are.
+    /// The entry file's exports, in the order in which function 0 returns them.
     pub exports: Vec<Export>,
-    /// Names that begin with a capital letter and are read as addresses, each with its first place.
+    /// Capitalized names used as addresses, each with the span of its first use.
     pub names_used: Vec<(String, Span)>,
-    /// Lints.
+    /// Warnings found during compilation.
     pub lints: Vec<Diagnostic>,
-    /// Comments that silence lints.
+    /// Spans of `troupe-ignore` comments.
     pub ignores: Vec<Span>,
 }
 
-/// One item of what a module returns.
+/// One element of a module's result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Export {
-    /// What it is.
+    /// How the value is exported.
     pub kind: ExportKind,
-    /// Where it stands.
+    /// The location of the export.
     pub span: Span,
 }
 
-/// How a value leaves a module.
+/// The form of an export.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ExportKind {
     /// `export const NAME = …`, `export { x as NAME }`
@@ -104,7 +101,7 @@ pub enum ExportKind {
     Statement,
 }
 
-/// Compiles one file that imports no other.
+/// Compiles a single file that imports no other files.
 pub fn compile_module(
     source: &Source,
     names: &dyn Names,
@@ -116,7 +113,7 @@ pub fn compile_module(
     parse::compile(&graph, refused, names, limits)
 }
 
-/// Compiles the files of a program, with what was wrong with their imports.
+/// Compiles the files of a program. `import_errors` are included in the diagnostics.
 pub(crate) fn compile_graph(
     graph: &Graph,
     refused: Vec<Diagnostic>,
@@ -131,17 +128,15 @@ struct Compiler<'a> {
     names: &'a dyn Names,
     limits: &'a BuildLimits,
     variables: &'a Variables<'a>,
-    /// The file: its number, and whether it is the one that the user named.
     file: File<'a>,
-    /// What all files share.
+    /// State shared by all files.
     linked: Linked,
     /// Functions that are being compiled, the innermost last.
     open: Vec<OpenFunction>,
-    /// Names of the language that were imported under another name.
+    /// Names imported from `troupe`, by local symbol.
     imports: BTreeMap<SymbolId, String>,
-    /// Imported names that stand for all exports of a file.
+    /// Namespace imports and the files that they refer to.
     namespaces: BTreeMap<SymbolId, usize>,
-    /// What this file exports.
     exports: Exports,
 }
 
@@ -150,7 +145,7 @@ struct Compiler<'a> {
 struct File<'a> {
     index: usize,
     source: &'a Source,
-    /// The files that its specifiers lead to.
+    /// The file index for each import specifier.
     imports: &'a BTreeMap<String, usize>,
 }
 
@@ -162,10 +157,10 @@ struct OpenFunction {
     /// Slot of each variable, and whether it holds a cell.
     slots: BTreeMap<SymbolId, (u16, bool)>,
     captured: BTreeMap<SymbolId, u16>,
-    /// Loops, labels and `try` blocks around the current place, the innermost last.
+    /// Enclosing loops, labels and `try` blocks, the innermost last.
     contexts: Vec<Context>,
     place: Span,
-    /// The last instruction that something jumps to: it must stay where it is.
+    /// Index of the latest jump target. Instructions are not fused across it.
     landing: usize,
 }
 
@@ -186,7 +181,7 @@ impl OpenFunction {
 }
 
 impl OpenFunction {
-    /// Goes on with another file, which sees nothing of the variables before.
+    /// Starts the next file, which cannot see the variables of earlier files.
     fn begin_file(&mut self, scope: ScopeId, span: Span) {
         self.scope = scope;
         self.slots.clear();
@@ -195,7 +190,7 @@ impl OpenFunction {
         self.function.span = span;
     }
 
-    /// Takes back instructions that make one with the next, where nothing jumps between them.
+    /// Fuses `next` with the preceding instructions, unless there is a jump target between them.
     fn fuse(&mut self, next: Instruction) -> Instruction {
         let instructions = &self.function.instructions;
         let free = instructions.len().saturating_sub(self.landing);
@@ -250,7 +245,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// Compiles the file behind those before.
+    /// Compiles the file and appends it to the program.
     fn compile(mut self, program: &Program<'a>) -> Linked {
         self.module(program);
         self.linked.finished.insert(self.file.index, self.exports);
@@ -260,14 +255,14 @@ impl<'a> Compiler<'a> {
     fn current(&mut self) -> &mut OpenFunction {
         self.open
             .last_mut()
-            .expect("something is compiled only inside a function")
+            .expect("code is only compiled inside a function")
     }
 
     fn report(&mut self, diagnostic: Diagnostic) {
         self.linked.report(diagnostic);
     }
 
-    /// From here on instructions belong to this place.
+    /// Sets the source span of the following instructions.
     fn place(&mut self, span: oxc_span::Span) {
         self.current().place = span.into();
     }
@@ -290,19 +285,19 @@ impl<'a> Compiler<'a> {
         at
     }
 
-    /// The place of the next instruction, for a jump to it.
+    /// Marks the next instruction as a jump target and returns its index.
     fn here(&mut self) -> u32 {
         let open = self.current();
         open.landing = open.function.instructions.len();
         open.landing as u32
     }
 
-    /// Emits a jump whose target `land` sets.
+    /// Emits a jump whose target is set later by `patch_jump`.
     fn jump(&mut self, make: fn(u32) -> Instruction) -> usize {
         self.emit(make(u32::MAX))
     }
 
-    /// Lets a jump go to the next instruction.
+    /// Points a jump at the next instruction.
     fn land(&mut self, jump: usize) {
         let here = self.here();
         if let Some(instruction) = self.current().function.instructions.get_mut(jump) {
@@ -333,7 +328,7 @@ impl<'a> Compiler<'a> {
         slot as u16
     }
 
-    /// Runs with slots that are free again afterwards.
+    /// Runs `run` and then frees the slots that it allocated.
     fn with_slots<T>(&mut self, run: impl FnOnce(&mut Self) -> T) -> T {
         let before = self.current().next_slot;
         let result = run(self);

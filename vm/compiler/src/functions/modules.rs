@@ -1,9 +1,7 @@
-//! A file as a whole: its statements in order, run by function 0.
+//! Compiles the top level of a file into function 0.
 //!
-//! Before: `parse`. After: the next file, or the build stage, which calls function 0 and gets the exports of the
-//! entry as an array. Guarantees: all files run in one function, each once, those that a file imports before it;
-//! so an import is the variable of the other file itself. Exports have the values of their variables when the
-//! program has been evaluated.
+//! All files run in that one function, each once and after the files it imports, so an import is the exporting file's
+//! variable itself. The entry file's exports are read after the whole program has been evaluated.
 
 use oxc_ast::ast::{Declaration, ExportDefaultDeclarationKind, Program, Statement};
 use oxc_span::GetSpan;
@@ -35,7 +33,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// Goes on in function 0 with the variables of this file alone.
+    /// Continues function 0 with only this file's variables in scope.
     fn begin_module(&mut self, program: &Program<'a>) {
         let scope = self.variables.semantic.scoping().root_scope_id();
         let mut root = self
@@ -45,7 +43,7 @@ impl<'a> Compiler<'a> {
             .unwrap_or_else(|| OpenFunction::new(Function::default(), scope));
         root.begin_file(scope, program.span.into());
         self.open.push(root);
-        // Nothing of this file is made one instruction with the last of the file before.
+        // Prevent fusing with the last instruction of the previous file.
         self.here();
     }
 

@@ -1,8 +1,6 @@
-//! Names: reading and writing variables, declaring them, and what free identifiers mean.
+//! Compiles variable declarations, reads and writes, and resolves free identifiers.
 //!
-//! Before: `variables`, which says how each is kept. After: instructions of variables.
-//! Guarantees: a free identifier is a name of the language, a global, an address or the handle
-//! shorthand, else an error with a guess; constants are never assigned.
+//! A free identifier must be a script API name, a global, a worker address or a handle shorthand.
 
 use oxc_ast::ast::IdentifierReference;
 use oxc_semantic::{ScopeId, SymbolFlags, SymbolId};
@@ -15,7 +13,7 @@ use vm::text::closest;
 
 use super::Compiler;
 
-/// Where a variable is, seen from the function that is being compiled.
+/// The location of a variable relative to the function being compiled.
 #[derive(Clone, Copy, Debug)]
 enum Location {
     Slot(u16),
@@ -24,12 +22,12 @@ enum Location {
 }
 
 impl<'a> Compiler<'a> {
-    /// The symbol that an identifier is resolved to.
+    /// Returns the symbol that an identifier resolves to.
     pub(super) fn symbol_of(&self, identifier: &IdentifierReference<'_>) -> Option<SymbolId> {
         let reference = identifier.reference_id.get()?;
         let scoping = self.variables.semantic.scoping();
         let symbol = scoping.get_reference(reference).symbol_id();
-        // `declare const X: …` says of what type a name is that stands elsewhere.
+        // `declare const X: …` only gives a type to a name defined elsewhere.
         symbol.filter(|symbol| !self.variables.flags(*symbol).contains(SymbolFlags::Ambient))
     }
 
@@ -67,19 +65,19 @@ impl<'a> Compiler<'a> {
         self.emit(instruction);
     }
 
-    /// Only a write leads here: reads of members never ask for the namespace itself.
+    /// Reached only for writes: member reads never load the namespace itself.
     fn refuse_namespace_write(&mut self, symbol: SymbolId, offset: u32) {
         let name = self.variables.name(symbol);
         let span = Span::new(offset, offset + name.len() as u32);
-        let message = format!("what `{name}` stands for cannot be changed from another file");
+        let message = format!("cannot assign to a member of the imported namespace `{name}`");
         let diagnostic = Diagnostic::error(codes::CONSTANT_ASSIGNED, span, message);
-        self.report(diagnostic.with_hint("export a function from that file, and call it here"));
+        self.report(diagnostic.with_hint("export a function that makes the change, and call it here"));
         self.emit(Instruction::Undefined);
     }
 
     /// `→ value` of a slot of function 0 that belongs to another file.
     pub(super) fn read_root_slot(&mut self, slot: u16, cell: bool, name: &str, span: Span) {
-        // No symbol of this file stands for it: it gets one behind those that there are.
+        // This file has no symbol for the slot, so use an id beyond the existing ones.
         let known = self.variables.semantic.scoping().symbols_len();
         let symbol = SymbolId::from_usize(known + usize::from(slot));
         if let Some(root) = self.open.first_mut() {
@@ -100,7 +98,7 @@ impl<'a> Compiler<'a> {
         let span: Span = identifier.span.into();
         let Some(symbol) = self.symbol_of(identifier) else {
             let name = identifier.name.as_str();
-            let message = format!("`{name}` is not declared, so it cannot be assigned");
+            let message = format!("cannot assign to undeclared variable `{name}`");
             let diagnostic = Diagnostic::error(codes::UNKNOWN_NAME, span, message);
             self.report(diagnostic.with_hint(format!("declare it with `let {name}`")));
             return;
@@ -115,13 +113,13 @@ impl<'a> Compiler<'a> {
             let diagnostic = Diagnostic::error(
                 codes::CONSTANT_ASSIGNED,
                 span,
-                format!("`{name}` is a constant"),
+                format!("cannot assign to constant `{name}`"),
             );
             let diagnostic = diagnostic
                 .with_label("assigned here")
                 .with_related(declared.into(), "declared here");
             let hint = if flags.contains(SymbolFlags::Import) {
-                "only its own file can change it: export a function from there, and call it here"
+                "imports are read-only; export a function that makes the change, and call it here"
                     .to_owned()
             } else {
                 format!("declare it with `let {name}`")
@@ -144,7 +142,7 @@ impl<'a> Compiler<'a> {
         self.emit(instruction);
     }
 
-    /// Records in every function between here and the variable that it is assigned.
+    /// Records the assignment in every function that captures the variable.
     fn note_assigned(&mut self, symbol: SymbolId, span: Span) {
         for open in &mut self.open {
             if let Some(capture) = open.captured.get(&symbol) {
@@ -161,7 +159,7 @@ impl<'a> Compiler<'a> {
         let Some(owner) = owner else {
             let name = self.variables.name(symbol).to_owned();
             let span = Span::new(offset, offset + name.len() as u32);
-            let message = format!("`{name}` is a type here, not a value");
+            let message = format!("`{name}` is a type, not a value");
             self.report(Diagnostic::error(codes::UNKNOWN_NAME, span, message));
             return None;
         };
@@ -189,7 +187,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// Gives the variables of a scope their slots and marks those that have no value yet.
+    /// Allocates slots for a scope's variables and marks the uninitialized ones.
     pub(super) fn enter_scope(&mut self, scope: Option<ScopeId>) {
         let Some(scope) = scope else { return };
         let variables = self.variables;
@@ -230,7 +228,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// `value →` as the declaration of a variable.
+    /// `value →`; initializes a declared variable.
     pub(super) fn initialise(&mut self, symbol: Option<SymbolId>) {
         let slot = symbol.and_then(|symbol| self.current().slots.get(&symbol).copied());
         let Some((slot, cell)) = slot else {
@@ -250,7 +248,7 @@ impl<'a> Compiler<'a> {
             let ambient = self.ambient(name);
             self.emit(Instruction::Ambient(ambient));
         } else if self.read_global(name, span) {
-            // Read, or refused by name.
+            // `read_global` has emitted the read or reported an error.
         } else if name.starts_with(|first: char| first.is_uppercase()) {
             if !self
                 .linked
@@ -274,7 +272,7 @@ impl<'a> Compiler<'a> {
     fn unknown_name(&mut self, name: &str, span: Span) {
         if self.names.comes_later(name) {
             let message =
-                format!("`{name}` belongs to the language, but this version does not have it yet");
+                format!("`{name}` is not available in this version of Troupe");
             self.report(Diagnostic::error(codes::NOT_AVAILABLE, span, message));
             return;
         }

@@ -1,7 +1,6 @@
-//! Operators: unary, binary, logical.
+//! Compiles unary, binary and logical operators.
 //!
-//! Before: `expressions`. Guarantees: operands are evaluated from left to right; chains of the same
-//! nesting do not deepen the compiler's own recursion.
+//! Operands are evaluated from left to right. Left-associative chains are compiled without recursion.
 
 use oxc_ast::ast::{
     BinaryExpression, BinaryOperator, Expression, LogicalExpression, LogicalOperator,
@@ -38,7 +37,7 @@ impl<'a> Compiler<'a> {
     }
 
     pub(super) fn binary(&mut self, binary: &BinaryExpression<'a>) {
-        // `a + b + c + …` leans to the left: walk down, then emit on the way back.
+        // `a + b + c + …` nests to the left: descend first, then emit in reverse.
         let mut chain = vec![binary];
         let mut left = &binary.left;
         while let Expression::BinaryExpression(inner) = left {
@@ -60,7 +59,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// `value === 'text'` is one instruction; false where the expression is none of these.
+    /// Compiles `value === 'text'` or `!==` as one instruction. Returns false for other forms.
     fn compare_with_text(&mut self, binary: &BinaryExpression<'a>) -> bool {
         let make = match binary.operator {
             BinaryOperator::StrictEquality => Instruction::StrictEqualConstant,
@@ -78,7 +77,7 @@ impl<'a> Compiler<'a> {
     }
 
     fn instance_of(&mut self, binary: &BinaryExpression<'a>) {
-        // Nothing is an instance of the last three: there are no objects around primitives.
+        // The last three never match, because there are no wrapper objects for primitives.
         let known = [
             "Object", "Array", "Map", "Set", "Date", "Function", "RegExp", "String", "Number",
             "Boolean",
@@ -112,7 +111,7 @@ impl<'a> Compiler<'a> {
     }
 }
 
-/// The jump that keeps the left operand as the result.
+/// Returns the short-circuit jump that keeps the left operand as the result.
 pub(super) fn keep_jump(operator: LogicalOperator) -> fn(u32) -> Instruction {
     match operator {
         LogicalOperator::Or => Instruction::JumpIfTrueKeep,
@@ -121,7 +120,7 @@ pub(super) fn keep_jump(operator: LogicalOperator) -> fn(u32) -> Instruction {
     }
 }
 
-/// The instruction of an operator; `instanceof` has a form of its own.
+/// Returns the instruction for an operator. `instanceof` is compiled separately.
 pub(super) fn binary_instruction(operator: BinaryOperator) -> Instruction {
     match operator {
         BinaryOperator::Equality => Instruction::Equal,

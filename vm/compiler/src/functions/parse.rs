@@ -1,7 +1,7 @@
-//! Runs the parser and the scope analysis, and turns what they complain about into diagnostics.
+//! Runs the parser and scope analysis, and converts their errors to diagnostics.
 //!
-//! Before: `nesting`, which makes sure that the parser cannot overflow the stack. After: `modules`.
-//! Guarantees: nothing is compiled from a text that has a syntax error; each error keeps its place.
+//! The nesting check runs first so that the parser cannot overflow the stack. A file with a syntax error is not
+//! compiled.
 
 use oxc_allocator::Allocator;
 use oxc_diagnostics::OxcDiagnostic;
@@ -19,7 +19,7 @@ use super::{Compiler, File, Module, Names};
 use crate::modules::Graph;
 use crate::syntax::{self, check_nesting, parse_options, source_type, syntax_error};
 
-/// Compiles the files one behind the other; `refused` is what was wrong with their imports.
+/// Compiles the files in evaluation order. `import_errors` are included in the diagnostics.
 pub(super) fn compile(
     graph: &Graph,
     refused: Vec<Diagnostic>,
@@ -68,7 +68,7 @@ fn compile_file(
             errors.push(Diagnostic::error(
                 codes::SYNTAX,
                 Span::new(0, 0),
-                "the text could not be parsed",
+                "cannot parse this file",
             ));
         }
         return linked.without(file.index, errors);
@@ -91,7 +91,7 @@ fn compile_file(
     linked
 }
 
-/// What is wrong with a script: a construct that we refuse wherever it stands, or what the parser says.
+/// Converts a parser error, replacing it if it concerns a construct that is unsupported everywhere.
 fn refusal(error: &OxcDiagnostic, text: &str) -> Diagnostic {
     let diagnostic = syntax_error(error, text);
     match Construct::of_message(&diagnostic.message) {

@@ -1,8 +1,7 @@
-//! Destructuring: patterns of declarations and parameters, and targets of assignments.
+//! Compiles destructuring in declarations, parameters and assignments.
 //!
-//! Before: `statements`, `closures`, `assignments`. Guarantees: as ECMAScript: defaults apply to
-//! `undefined` alone and are evaluated when needed; the rest of an object leaves out the keys before; where an
-//! assignment writes to a member, what that belongs to is evaluated before the value is taken.
+//! Follows ECMAScript: defaults apply only to `undefined` and are evaluated lazily, an object rest element excludes the
+//! preceding keys, and the object of a member target is evaluated before the value is read.
 
 use oxc_ast::ast::{
     ArrayAssignmentTarget, ArrayPattern, AssignmentTarget, AssignmentTargetMaybeDefault,
@@ -40,7 +39,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// `value → value`, or the default where it is `undefined`.
+    /// `value → value`, or the default if the value is `undefined`.
     pub(super) fn default_value(&mut self, default: &Expression<'a>, name: &str) {
         let given = self.jump(Instruction::JumpIfDefinedKeep);
         self.named_expression(default, name);
@@ -65,7 +64,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// Evaluates the key of a property that is taken.
+    /// Evaluates the key of a destructured property.
     fn taken_key(&mut self, key: &PropertyKey<'a>, computed: bool, taken: &mut Taken) -> TakenKey {
         let key = match self.property_key(key, computed) {
             Key::Plain(plain) => TakenKey::Plain(plain),
@@ -100,7 +99,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// `→ object` with what was not taken.
+    /// `→ object` with the remaining properties.
     fn rest_of_object(&mut self, source: u16, taken: &Taken) {
         self.emit(Instruction::GetSlot(source));
         for key in &taken.keys {
@@ -133,7 +132,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// `iterable →`, and an iterator over it in a new slot.
+    /// `iterable →`; stores an iterator in a new slot and returns the slot.
     pub(super) fn start_iteration(&mut self, span: oxc_span::Span) -> u16 {
         self.place(span);
         self.emit(Instruction::Iterate);
@@ -150,7 +149,7 @@ impl<'a> Compiler<'a> {
         });
     }
 
-    /// Evaluates what a member belongs to that is assigned.
+    /// Evaluates the object and key of a member target.
     fn member_of(&mut self, target: &AssignmentTarget<'a>) -> Option<Member> {
         let (object, key) = match target {
             AssignmentTarget::StaticMemberExpression(member) => (&member.object, None),
@@ -270,7 +269,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// One target of a pattern: what it belongs to, its value, its default.
+    /// Assigns one element of a pattern: evaluates the target, then the value, then the default.
     fn assign_part(
         &mut self,
         part: &AssignmentTargetMaybeDefault<'a>,
@@ -297,13 +296,13 @@ impl<'a> Compiler<'a> {
     }
 }
 
-/// Slots with what a member belongs to, and with its key where that is computed.
+/// Slots for the object of a member target and for its computed key.
 struct Member {
     object: u16,
     key: Option<u16>,
 }
 
-/// Keys that a pattern took, for the rest behind them.
+/// Keys that a rest element must exclude.
 struct Taken {
     wanted: bool,
     keys: Vec<TakenKey>,

@@ -1,6 +1,4 @@
-//! What is not part of the language, refused by name with what to write instead.
-//!
-//! Before: any place of the compiler that meets such a construct. After: `check` and `deploy`.
+//! Diagnostics for unsupported syntax, each with a suggested alternative.
 
 use oxc_span::Span;
 use vm::bytecode::Instruction;
@@ -9,7 +7,7 @@ use vm::source::diagnostic::Diagnostic;
 
 use super::Compiler;
 
-/// A construct that is not part of the language.
+/// An unsupported construct.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Construct {
     Async,
@@ -43,22 +41,22 @@ pub(super) enum Construct {
     Locale,
 }
 
-/// For each construct what it is called, and what to write instead.
+/// The name and hint of each construct.
 const TEXTS: &[(Construct, &str, &str)] = &[
     (
         Construct::Async,
         "`async`",
-        "a worker waits with commands: instead of `const m = await f()` write `call(F, msg, m => …)`",
+        "use commands for asynchronous work: replace `const m = await f()` with `call(F, msg, m => …)`",
     ),
     (
         Construct::Await,
         "`await`",
-        "instead of `const m = await f()` write `call(F, msg, m => …)`",
+        "replace `const m = await f()` with `call(F, msg, m => …)`",
     ),
     (
         Construct::Generator,
         "generators",
-        "return an array: `return items.map(item => …)`; steps of a worker are `sequence(() => [ … ])`",
+        "return an array: `return items.map(item => …)`; for the steps of a worker, use `sequence(() => [ … ])`",
     ),
     (
         Construct::Class,
@@ -68,9 +66,9 @@ const TEXTS: &[(Construct, &str, &str)] = &[
     (
         Construct::This,
         "`this`",
-        "take the object as a parameter: `const total = order => order.price * order.count`",
+        "pass the object as a parameter: `const total = order => order.price * order.count`",
     ),
-    (Construct::Super, "`super`", "call the function by its name"),
+    (Construct::Super, "`super`", "call the function by name"),
     (
         Construct::NewTarget,
         "`new.target`",
@@ -79,32 +77,32 @@ const TEXTS: &[(Construct, &str, &str)] = &[
     (
         Construct::Arguments,
         "`arguments`",
-        "take the rest of the arguments by name: `(...values) => …`",
+        "use a rest parameter: `(...values) => …`",
     ),
     (
         Construct::TaggedTemplate,
         "tagged templates",
-        "call the function: instead of tag`a${b}` write `tag('a', b)`",
+        "call the function directly: replace tag`a${b}` with `tag('a', b)`",
     ),
     (
         Construct::BigInt,
         "BigInt",
-        "write a number (whole numbers are exact up to 2 ** 53), or keep the digits as a text",
+        "use a number (integers are exact up to 2 ** 53) or a string of digits",
     ),
     (
         Construct::With,
         "`with`",
-        "take the object apart: `const { a, b } = object`",
+        "destructure the object: `const { a, b } = object`",
     ),
     (
         Construct::Accessor,
         "getters and setters",
-        "write a plain property, or a function that computes the value",
+        "use a plain property, or a function that computes the value",
     ),
     (
         Construct::PrivateName,
         "private names",
-        "write a plain property",
+        "use a plain property",
     ),
     (
         Construct::DynamicImport,
@@ -114,32 +112,33 @@ const TEXTS: &[(Construct, &str, &str)] = &[
     (
         Construct::ImportMeta,
         "`import.meta`",
-        "a script has no place of its own; write the value",
+        "scripts have no module metadata; use a constant",
     ),
     (
         Construct::Namespace,
         "`namespace`",
-        "export the values from a module of their own",
+        "export the values from a separate module",
     ),
     (
         Construct::Decorator,
         "decorators",
         "call the function: `const f = decorate(g)`",
     ),
-    (Construct::Jsx, "JSX", "make plain objects"),
+    (Construct::Jsx, "JSX", "use plain objects"),
     (
         Construct::Using,
         "`using`",
-        "write `const`; there is nothing to dispose of",
+        "use `const`; scripts have no resources to dispose of",
     ),
     (
         Construct::UserConstructor,
-        "`new` of anything but a built-in",
-        "write a function that returns an object and call it without `new`; to start a worker write `spawn(Worker, config)`",
+        "`new` with a user-defined constructor",
+        "write a function that returns an object and call it without `new`; to start a worker, use `spawn(Worker, \
+         config)`",
     ),
     (
         Construct::UserInstanceOf,
-        "`instanceof` of anything but a built-in",
+        "`instanceof` with a user-defined type",
         "compare a property: `value.type === 'order'`",
     ),
     (
@@ -150,7 +149,7 @@ const TEXTS: &[(Construct, &str, &str)] = &[
     (
         Construct::ImportEquals,
         "`import … = …`",
-        "write `import { f } from './f.js'`",
+        "use `import { f } from './f.js'`",
     ),
     (
         Construct::ForAwait,
@@ -159,32 +158,32 @@ const TEXTS: &[(Construct, &str, &str)] = &[
     ),
     (
         Construct::Intrinsic,
-        "`%` names",
-        "write a function of your own",
+        "V8 intrinsics",
+        "write your own function",
     ),
     (
         Construct::DeleteName,
-        "`delete` of a variable",
+        "`delete` on a variable",
         "assign `undefined`, or delete a property: `delete object.key`",
     ),
     (
         Construct::NamespaceValue,
-        "a built-in namespace as a value",
-        "name its function: `Math.max`",
+        "using a built-in namespace as a value",
+        "refer to one of its members, such as `Math.max`",
     ),
     (
         Construct::EnumValue,
-        "an enum member that is not constant",
-        "give it a number or a text",
+        "a non-constant enum member",
+        "initialize it with a number or a string",
     ),
     (
         Construct::Locale,
         "locale arguments",
-        "leave the locale out: the plain form is the same everywhere; for another write a function of your own",
+        "omit the locale to get the same result on every node, or write your own formatting function",
     ),
 ];
 
-/// What the parser says of a construct that it knows to be misplaced, where we refuse it everywhere.
+/// Parser messages about misplaced constructs that are unsupported in any position.
 const MISPLACED: &[(&str, Construct)] = &[
     ("'with' statements", Construct::With),
     ("`await`", Construct::Await),
@@ -196,17 +195,17 @@ const MISPLACED: &[(&str, Construct)] = &[
 ];
 
 impl Construct {
-    /// What it is called, and what to write instead.
+    /// Returns the construct's name and hint.
     fn texts(self) -> (&'static str, &'static str) {
         let found = TEXTS.iter().find(|(construct, ..)| *construct == self);
         found.map_or(
-            ("this", "write it with functions and plain objects"),
+            ("this", "use functions and plain objects instead"),
             |(_, what, hint)| (what, hint),
         )
     }
 
-    /// The construct that a message of the parser is about, where we refuse it wherever it stands: the parser's
-    /// advice would be to put it where it belongs.
+    /// Returns the unsupported construct that a parser message refers to. The parser's own advice, to move the
+    /// construct, would be misleading.
     pub(super) fn of_message(message: &str) -> Option<Construct> {
         let mut about = MISPLACED
             .iter()
@@ -221,18 +220,18 @@ impl Construct {
         } else {
             "are"
         };
-        let message = format!("{what} {verb} not part of the language");
+        let message = format!("{what} {verb} not supported");
         Diagnostic::error(codes::REFUSED, span, message).with_hint(hint)
     }
 }
 
 impl Compiler<'_> {
-    /// Refuses a construct by name.
+    /// Reports an unsupported construct.
     pub(super) fn refuse(&mut self, construct: Construct, span: Span) {
         self.report(construct.diagnostic(span.into()));
     }
 
-    /// Refuses a class, and what decorates it.
+    /// Reports a class and its decorators as unsupported.
     pub(super) fn refuse_class(&mut self, class: &oxc_ast::ast::Class<'_>) {
         for decorator in &class.decorators {
             self.refuse(Construct::Decorator, decorator.span);
@@ -240,7 +239,7 @@ impl Compiler<'_> {
         self.refuse(Construct::Class, class.span);
     }
 
-    /// Refuses an expression by name; something stands for its value, so that compiling goes on.
+    /// Reports an unsupported expression and emits a placeholder value so that compilation can continue.
     pub(super) fn refuse_value(&mut self, construct: Construct, span: Span) {
         self.refuse(construct, span);
         self.emit(Instruction::Undefined);

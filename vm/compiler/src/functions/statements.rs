@@ -1,8 +1,6 @@
-//! Statements, and the declarations among them.
+//! Compiles statements and declarations.
 //!
-//! Before: function bodies and the module. After: `loops`, `switches`, `tries`, `expressions`.
-//! Guarantees: a statement leaves the stack as it found it; functions declared in a block exist from
-//! its start.
+//! A statement leaves the stack unchanged. Function declarations are hoisted to the start of their block.
 
 use oxc_ast::ast::{
     BlockStatement, Declaration, Function, IfStatement, LabeledStatement, Statement,
@@ -19,7 +17,7 @@ use super::jumps::{Context, Exit};
 use super::refusals::Construct;
 
 impl<'a> Compiler<'a> {
-    /// The statements of a block whose scope is entered: first its functions, then the rest.
+    /// Compiles the statements of a block, functions first. The block's scope must already be entered.
     pub(super) fn statements(&mut self, statements: &[Statement<'a>]) {
         self.hoist_functions(statements);
         statements
@@ -52,7 +50,7 @@ impl<'a> Compiler<'a> {
         self.labelled_statement(statement, Vec::new());
     }
 
-    /// A statement with the labels that stand before it.
+    /// Compiles a statement with its labels.
     fn labelled_statement(&mut self, statement: &Statement<'a>, labels: Vec<String>) {
         self.place(statement.span());
         match statement {
@@ -114,7 +112,7 @@ impl<'a> Compiler<'a> {
             Statement::TryStatement(try_statement) => self.try_statement(try_statement),
             Statement::VariableDeclaration(declaration) => self.variable_declaration(declaration),
             Statement::TSEnumDeclaration(declaration) => self.enum_declaration(declaration),
-            // Functions were made at the start of the block; types are erased.
+            // Functions have been hoisted; types are erased.
             Statement::FunctionDeclaration(_)
             | Statement::EmptyStatement(_)
             | Statement::DebuggerStatement(_)
@@ -133,7 +131,7 @@ impl<'a> Compiler<'a> {
                 self.refuse(Construct::ImportEquals, import.span);
             }
             other => {
-                let message = "imports and exports stand at the top level of a module";
+                let message = "imports and exports are only allowed at the top level of a module";
                 self.report(Diagnostic::error(
                     codes::MISPLACED,
                     other.span().into(),
@@ -149,7 +147,7 @@ impl<'a> Compiler<'a> {
         });
     }
 
-    /// Runs with the variables of a scope.
+    /// Calls `run` with the variables of `scope` declared.
     pub(super) fn scoped(&mut self, scope: Option<ScopeId>, run: impl FnOnce(&mut Self)) {
         self.with_slots(|compiler| {
             compiler.enter_scope(scope);
@@ -215,7 +213,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// An enum is an object from names to values, and from numbers back to names.
+    /// Compiles an enum to an object that maps names to values, and numeric values back to names.
     fn enum_declaration(&mut self, declaration: &TSEnumDeclaration<'a>) {
         if declaration.declare {
             return;

@@ -1,7 +1,7 @@
-//! `switch`.
+//! Compiles `switch` statements.
 //!
-//! Before: `statements`. Guarantees: cases are compared with `===` in the order of the text; one
-//! scope for all of them; falling through works, `default` may stand anywhere.
+//! Cases are compared with `===` in source order and share one scope. Fall-through is supported, and `default` may
+//! appear anywhere.
 
 use oxc_ast::ast::SwitchStatement;
 use oxc_span::GetSpan;

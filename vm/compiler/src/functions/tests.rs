@@ -1,4 +1,4 @@
-//! Tests of the compiler: refusals, names, places, nesting.
+//! Tests of unsupported syntax, name resolution, exports and nesting limits.
 
 use crate::test_support::{check, compile, compile_named};
 
@@ -141,7 +141,7 @@ fn types_are_erased() {
         ),
         (
             "abstract class X {} export default 1",
-            "E0102: classes are not part of the language",
+            "E0102: classes are not supported",
         ),
     ]);
     assert!(compile_named("a.js", "const x: number = 1").is_err());

@@ -1,8 +1,7 @@
-//! `try`, `catch`, `finally`.
+//! Compiles `try`, `catch` and `finally`.
 //!
-//! Before: `statements`. After: `jumps`, which leads every way out through `finally`.
-//! Guarantees: `finally` runs once on each way (end, throw, `return`, `break`, `continue`), and its
-//! own jump wins. A limit can not be caught.
+//! `finally` runs once on every path (normal completion, throw, `return`, `break`, `continue`), and a jump inside it
+//! overrides the pending one. Exceeding a limit cannot be caught.
 
 use oxc_ast::ast::{BindingPattern, BlockStatement, CatchClause, TryStatement};
 use vm::bytecode::Instruction;
@@ -52,8 +51,8 @@ impl<'a> Compiler<'a> {
         self.land(end);
     }
 
-    /// Refuses a `var` inside the clause with the name of its parameter: the scopes know one variable, the standard
-    /// two.
+    /// Rejects a `var` that redeclares the `catch` parameter: ECMAScript defines two variables, but scope analysis sees
+    /// one.
     fn refuse_shared(&mut self, parameter: &BindingPattern<'a>) {
         for identifier in parameter.get_binding_identifiers() {
             let Some(symbol) = identifier.symbol_id.get() else {
@@ -62,10 +61,10 @@ impl<'a> Compiler<'a> {
             if self.variables.is_declared_again(symbol) {
                 let name = &identifier.name;
                 let what = format!(
-                    "a `var` with the name of the error of its `catch`, `{name}`, is not part of the language"
+                    "redeclaring the `catch` parameter `{name}` with `var` is not supported"
                 );
                 let diagnostic = Diagnostic::error(codes::REFUSED, identifier.span.into(), what);
-                self.report(diagnostic.with_hint("give one of the two another name"));
+                self.report(diagnostic.with_hint("rename the variable or the parameter"));
             }
         }
     }
@@ -119,7 +118,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// Behind the `finally` block: what follows where the blocks ended in one way.
+    /// Emits `then`, to run after the `finally` block if the completion type is `number`.
     fn go_on(&mut self, number: i32, kind: u16, then: impl FnOnce(&mut Self)) {
         self.emit(Instruction::GetSlot(kind));
         self.emit(Instruction::Integer(number));

@@ -1,29 +1,28 @@
-//! Where a variable lives: in a slot, in a cell that closures share, or copied into closures.
+//! Decides whether a variable is stored in a slot, shared with closures in a cell, or copied into closures.
 //!
-//! Before: the scopes and references that `oxc_semantic` found. After: code for reads and writes.
-//! Guarantees: a variable that closures see change is in a cell; one that never changes after the
-//! closure was made is copied; a read that may come before the declaration is checked.
+//! A captured variable is copied if it never changes after the closure is created; otherwise it needs a cell. Reads
+//! that may precede the declaration are checked at run time.
 
 use oxc_ast::AstKind;
 use oxc_ast::ast::{BindingPattern, Expression};
 use oxc_semantic::{NodeId, ScopeId, Semantic, SymbolFlags, SymbolId};
 use oxc_span::GetSpan;
 
-/// How a variable is kept.
+/// How a variable is stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Storage {
-    /// It is in a cell.
+    /// The variable is in a cell.
     pub(super) cell: bool,
-    /// Reads in its own function may come before its declaration, so its slot is marked.
+    /// Its function may read it before its declaration, so the slot starts out marked as uninitialized.
     pub(super) marked: bool,
     /// It has a value from the start of its scope: `var`, a parameter, a function.
     pub(super) hoisted: bool,
 }
 
-/// What is known of scopes, symbols and references of one module.
+/// The scopes, symbols and references of one module.
 pub(super) struct Variables<'a> {
     pub(super) semantic: &'a Semantic<'a>,
-    /// The innermost function around each scope.
+    /// The innermost enclosing function of each scope.
     function_of: Vec<ScopeId>,
 }
 
@@ -54,7 +53,7 @@ impl<'a> Variables<'a> {
             .unwrap_or(scope)
     }
 
-    /// Whether a `var` declares a variable that was there.
+    /// Returns whether a variable is redeclared.
     pub(super) fn is_declared_again(&self, symbol: SymbolId) -> bool {
         let scoping = self.semantic.scoping();
         !scoping.symbol_redeclarations(symbol).is_empty()
@@ -68,7 +67,7 @@ impl<'a> Variables<'a> {
         self.semantic.scoping().symbol_name(symbol)
     }
 
-    /// The function whose variable it is.
+    /// Returns the function that declares a variable.
     pub(super) fn owner(&self, symbol: SymbolId) -> ScopeId {
         self.function_of(self.semantic.scoping().symbol_scope_id(symbol))
     }
@@ -77,7 +76,7 @@ impl<'a> Variables<'a> {
         self.semantic.nodes().kind(node)
     }
 
-    /// The text that a constant is declared with.
+    /// Returns the string literal that initializes a constant.
     pub(super) fn constant_text(&self, symbol: SymbolId) -> Option<&'a str> {
         let node = self.semantic.scoping().symbol_declaration(symbol);
         let AstKind::VariableDeclarator(declarator) = self.kind(node) else {
@@ -93,7 +92,7 @@ impl<'a> Variables<'a> {
         }
     }
 
-    /// Where its declaration, with its initialiser, ends.
+    /// Returns the end offset of a declaration, including its initializer.
     fn declaration_end(&self, symbol: SymbolId) -> u32 {
         self.kind(self.semantic.scoping().symbol_declaration(symbol))
             .span()
@@ -117,7 +116,7 @@ impl<'a> Variables<'a> {
         matches!(self.kind(node), AstKind::SwitchStatement(_))
     }
 
-    /// Whether a read at an offset, in the variable's own function, may come before its declaration.
+    /// Returns whether a read at `offset` in the declaring function may precede the declaration.
     pub(super) fn needs_check(&self, symbol: SymbolId, offset: u32) -> bool {
         !self.is_hoisted(symbol)
             && (offset < self.declaration_end(symbol)
@@ -125,7 +124,7 @@ impl<'a> Variables<'a> {
                 || self.in_iterable(symbol, offset))
     }
 
-    /// Whether an offset is in what a `for…of` or `for…in` goes over, which may not read its variables.
+    /// Returns whether `offset` is in the iterable of a `for…of` or `for…in`, where the loop variable is uninitialized.
     fn in_iterable(&self, symbol: SymbolId, offset: u32) -> bool {
         let scoping = self.semantic.scoping();
         let node = scoping.get_node_id(scoping.symbol_scope_id(symbol));
@@ -137,8 +136,8 @@ impl<'a> Variables<'a> {
         (right.start..right.end).contains(&offset)
     }
 
-    /// Whether a read at an offset, in the function of a parameter, is in a default that runs before the
-    /// parameter has its value: its own, or that of an earlier one.
+    /// Returns whether `offset` is in the default of this or an earlier parameter, where this parameter is
+    /// uninitialized.
     pub(super) fn is_early_parameter(&self, symbol: SymbolId, offset: u32) -> bool {
         let scoping = self.semantic.scoping();
         let AstKind::FormalParameter(parameter) = self.kind(scoping.symbol_declaration(symbol))
@@ -151,13 +150,13 @@ impl<'a> Variables<'a> {
         offset < scoping.symbol_span(symbol).start || (is_whole && in_own)
     }
 
-    /// Whether it is the name of a function expression, inside of that.
+    /// Returns whether a symbol is the name that a function expression has inside itself.
     pub(super) fn is_own_name(&self, symbol: SymbolId) -> bool {
         self.flags(symbol).contains(SymbolFlags::FunctionExpression)
     }
 
-    /// Whether the body of a function declares its name again, or a parameter that a function in a default keeps:
-    /// those are two variables.
+    /// Returns whether `body` redeclares the function's name, or a parameter captured by a closure in a default. The
+    /// symbol then represents two variables.
     pub(super) fn is_split_by(&self, symbol: SymbolId, body: oxc_span::Span) -> bool {
         let scoping = self.semantic.scoping();
         let in_body = |span: oxc_span::Span| (body.start..body.end).contains(&span.start);
@@ -176,7 +175,6 @@ impl<'a> Variables<'a> {
         })
     }
 
-    /// How a variable is kept.
     pub(super) fn storage(&self, symbol: SymbolId) -> Storage {
         let scoping = self.semantic.scoping();
         let owner = self.owner(symbol);
@@ -204,7 +202,7 @@ impl<'a> Variables<'a> {
         }
     }
 
-    /// Whether it never changes once its declaration has run.
+    /// Returns whether a variable never changes after its declaration has run.
     fn is_copyable(&self, symbol: SymbolId) -> bool {
         let scoping = self.semantic.scoping();
         if scoping.symbol_is_mutated(symbol) || !scoping.symbol_redeclarations(symbol).is_empty() {
@@ -219,12 +217,12 @@ impl<'a> Variables<'a> {
         }
         let is_var = flags.contains(SymbolFlags::FunctionScopedVariable);
         let node = scoping.symbol_declaration(symbol);
-        // A parameter is a variable of the function too, but is set once.
+        // Parameters are also function-scoped, but are initialized only once.
         !(is_var && matches!(self.kind(node), AstKind::VariableDeclarator(_)))
     }
 
-    /// Whether the closure of `owner` that leads to a scope is made behind an offset, and not
-    /// earlier, as declared functions are.
+    /// Returns whether the closure in `owner` that contains `scope` is created after `offset`. Hoisted function
+    /// declarations are not.
     fn is_made_after(&self, scope: ScopeId, owner: ScopeId, offset: u32) -> bool {
         let scoping = self.semantic.scoping();
         let mut function = self.function_of(scope);
@@ -237,7 +235,7 @@ impl<'a> Variables<'a> {
         }
         match self.kind(scoping.get_node_id(function)) {
             AstKind::Function(function) if function.is_function_declaration() => false,
-            // The name of a function expression has its value before anything else runs.
+            // The name of a function expression is initialized before its body runs.
             AstKind::Function(made) => made.span.start >= offset || made.span.end == offset,
             kind => kind.span().start >= offset,
         }

@@ -1,18 +1,18 @@
-//! What no compiler and no client of ours made: changed programs, texts, patterns and bytes. Each is refused, or runs
+//! Fuzz tests for programs, source text, regular expressions and encoded values. Each input must be rejected or run
 //! within its limits, without a panic.
 //!
-//! Random choices come from `TROUPE_SEED` (0 unless set), which is printed; `TROUPE_FUZZ_ROUNDS` multiplies how much
-//! is tried. One file for each kind.
+//! `TROUPE_SEED` sets the random seed (default 0), which is printed. `TROUPE_FUZZ_ROUNDS` multiplies the number of
+//! iterations.
 
 mod patterns;
 mod programs;
 mod sources;
 mod values;
 
-/// How often something is tried: so often, times `TROUPE_FUZZ_ROUNDS`.
+/// Returns `usual` multiplied by `TROUPE_FUZZ_ROUNDS`.
 #[expect(
     clippy::disallowed_methods,
-    reason = "the length of a test can be given"
+    reason = "the number of iterations is configurable"
 )]
 fn rounds(usual: usize) -> usize {
     let rounds = std::env::var("TROUPE_FUZZ_ROUNDS").ok();

@@ -1,7 +1,7 @@
-//! Patterns made of pieces: refused as no pattern, or matched within the steps of a turn.
+//! Fuzzes regular expressions assembled from random fragments.
 //!
-//! Before: pieces of patterns and of texts, put together at random. Guarantees: no pattern hangs the engine, however it
-//! backtracks, and no match lies outside of its text.
+//! Each pattern must be rejected or finish within the step limit, however much it backtracks, and every match must lie
+//! within the input.
 
 use vm::codes;
 use vm::data::{Data, FunctionIndex};
@@ -99,6 +99,6 @@ fn patterns_are_refused_or_matched_within_their_steps() {
             }
         }
     }
-    println!("{matched} patterns ran, {refused} were none, {too_much} took too much");
+    println!("{matched} patterns ran, {refused} were invalid, {too_much} exceeded a limit");
     assert!(matched > 500 && refused > 500 && too_much > 0);
 }

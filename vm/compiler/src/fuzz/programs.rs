@@ -1,7 +1,6 @@
-//! Programs that no compiler made: damaged ones are refused, or run within their limits.
+//! Fuzzes compiled programs by mutating those from the manual.
 //!
-//! Before: programs of the manual, changed one piece at a time (swapped, repeated, left out, with other operands,
-//! spliced from elsewhere). Guarantees: what the verifiers accept, the machine and the control level can run.
+//! The VM must be able to run any program that the verifiers accept, within its limits.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -14,7 +13,7 @@ use vm::worker::{CallId, Identity, Worker};
 use super::rounds;
 use crate::test_support::{Random, manual};
 
-/// The item with one byte of its encoding changed, where that is an item still.
+/// Mutates one byte of the item's encoding and returns the result if it still decodes.
 fn damaged<T: Serialize + DeserializeOwned>(random: &mut Random, item: &T) -> Option<T> {
     let mut bytes = postcard::to_allocvec(item).unwrap();
     let at = random.below(bytes.len());
@@ -27,7 +26,7 @@ fn damaged<T: Serialize + DeserializeOwned>(random: &mut Random, item: &T) -> Op
     postcard::from_bytes(&bytes).ok()
 }
 
-/// Changes one place of a table.
+/// Mutates one entry of a table.
 fn change<T: Serialize + DeserializeOwned + Clone>(random: &mut Random, items: &mut Vec<T>) {
     if items.is_empty() {
         return;
@@ -48,14 +47,14 @@ fn change<T: Serialize + DeserializeOwned + Clone>(random: &mut Random, items: &
     }
 }
 
-/// Changes one thing of a program.
+/// Applies one random mutation to a program.
 fn mutate(random: &mut Random, content: &mut Content) {
     let functions = content.code.functions.len();
     let (at, other) = (random.below(functions), random.below(functions));
     match random.below(12) {
         0..=4 => change(random, &mut content.code.functions[at].instructions),
         5 => {
-            // A piece of another function.
+            // Splice in instructions from another function.
             let source = content.code.functions[other].instructions.clone();
             let start = random.below(source.len());
             let end = (start + 1 + random.below(6)).min(source.len());
@@ -94,7 +93,7 @@ fn limits() -> Limits {
     }
 }
 
-/// The next input that a host could give.
+/// Returns a random input that is valid for the worker's current state.
 fn next_input(random: &mut Random, worker: &Worker, messages: &[Data]) -> Input {
     let timers: Vec<u64> = worker.timers().collect();
     let calls: Vec<CallId> = worker.calls().collect();
@@ -142,7 +141,7 @@ fn run(random: &mut Random, program: &Program, messages: &[Data]) {
                 semantics: vm::semantics::LATEST,
             };
             let done = turn(program, &mut worker, input, &context);
-            // What would go over the limit is counted, then not done.
+            // The instructions that would exceed the limit are counted but not executed.
             let is_within = done.used.instructions <= limits.turn_instructions;
             // A reactive function is not rolled back: the error becomes its result.
             let is_reactive = worker
@@ -155,7 +154,7 @@ fn run(random: &mut Random, program: &Program, messages: &[Data]) {
             ) {
                 break;
             }
-            // A worker of a changed program can be stored and read again, as any other.
+            // A worker of a mutated program must still survive encoding and decoding.
             let bytes = worker.encode(program);
             assert_eq!(
                 Worker::decode(&bytes, program, &limits).as_ref(),
@@ -167,7 +166,7 @@ fn run(random: &mut Random, program: &Program, messages: &[Data]) {
     }
 }
 
-/// What a program is made of, to be changed.
+/// Returns a mutable copy of a program's content.
 fn content_of(program: &Program) -> Content {
     Content {
         code: program.code().clone(),
@@ -199,9 +198,9 @@ fn changed_programs_are_refused_or_run_within_their_limits() {
             }
         }
     }
-    println!("{refused} changed programs were refused, {ran} ran");
+    println!("{refused} mutated programs were rejected, {ran} ran");
     assert!(
         refused > ran / 4 && ran > 100,
-        "{refused} refused, {ran} ran"
+        "{refused} rejected, {ran} ran"
     );
 }

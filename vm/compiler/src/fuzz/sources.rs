@@ -1,7 +1,7 @@
-//! Texts that are almost scripts: each compiles or is refused with places inside it.
+//! Fuzzes the compiler by mutating the tokens of the manual's scripts, including the invalid ones.
 //!
-//! Before: the scripts of the manual, those with mistakes among them, changed token by token. Guarantees: no panic, no
-//! mistake of the compiler's own (`E0110`), and every span of a diagnostic lies in the text, between characters.
+//! The compiler must not panic or report an internal error (`E0110`), and every diagnostic span must lie within the
+//! source, on character boundaries.
 
 use vm::codes;
 use vm::limits::BuildLimits;
@@ -21,7 +21,7 @@ fn kind(sign: char) -> u8 {
     }
 }
 
-/// Words, numbers, spaces and single signs.
+/// Splits source text into words, numbers, whitespace and single punctuation characters.
 fn tokens(text: &str) -> Vec<&str> {
     let mut tokens = Vec::new();
     let mut start = 0;
@@ -52,7 +52,7 @@ fn change(random: &mut Random, tokens: &mut Vec<&str>) {
     match random.below(13) {
         _ if tokens.is_empty() => tokens.push("act"),
         7.. => {
-            // Another of its kind: what is parsed most often.
+            // Substitute a token of the same kind, which is most likely to still parse.
             let same =
                 |token: &str| token.chars().next().map(kind) == tokens[at].chars().next().map(kind);
             let found = (other..tokens.len()).find(|place| same(tokens[*place]));
@@ -65,13 +65,13 @@ fn change(random: &mut Random, tokens: &mut Vec<&str>) {
         2 => tokens.swap(at, other),
         3 => tokens.truncate(at),
         4 => {
-            // A stretch of the text again.
+            // Duplicate a range of tokens.
             let end = (other + random.below(20)).min(tokens.len());
             let stretch = tokens[other..end].to_vec();
             tokens.splice(at..at, stretch);
         }
         5 => {
-            // Nests.
+            // Add nesting.
             let [open, close] = [
                 ["(", ")"],
                 ["[", "]"],
@@ -149,6 +149,6 @@ fn changed_texts_compile_or_are_refused_at_a_place() {
             }
         }
     }
-    println!("{compiled} changed texts compiled, {refused} were refused");
+    println!("{compiled} mutated scripts compiled, {refused} were rejected");
     assert!(compiled > 100 && refused > 100);
 }

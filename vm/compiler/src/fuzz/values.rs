@@ -1,6 +1,5 @@
-//! Bytes and texts that are read as values: refused, or a value that is written and read again as it is.
-//!
-//! Before: values of the manual's programs and messages, with damage; and bytes that are nothing at all.
+//! Fuzzes the decoders with corrupted values from the manual and with random bytes. Input must be rejected or survive a
+//! round trip.
 
 use vm::data::Data;
 use vm::limits::Limits;
@@ -10,7 +9,7 @@ use vm::worker::{Identity, Worker};
 use super::rounds;
 use crate::test_support::{Random, manual};
 
-/// Cuts, lengthens or changes bytes.
+/// Truncates, extends or mutates the bytes.
 fn damage(random: &mut Random, bytes: &mut Vec<u8>) {
     for _ in 0..=random.below(3) {
         let at = random.below(bytes.len());
@@ -50,7 +49,7 @@ fn bytes_are_refused_or_a_value() {
             Err(_) => refused += 1,
         }
     }
-    println!("{refused} refused, {read} read");
+    println!("{refused} rejected, {read} decoded");
     assert!(read > 100 && refused > 100);
 }
 
@@ -104,7 +103,7 @@ fn texts_are_refused_or_json() {
             );
         }
     }
-    assert!(read > 100, "only {read} texts were JSON");
+    assert!(read > 100, "only {read} strings were valid JSON");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Items that are to run several at a time, and never wait: each is over before the next begins.
+//! Lints a `concurrency` option that has no effect because the items never wait.
 
 use std::collections::BTreeSet;
 
@@ -25,8 +25,8 @@ pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
 
 fn lint(span: Span) -> Diagnostic {
     let message =
-        "`concurrency` changes nothing: no item waits, so each is over before the next begins";
+        "`concurrency` has no effect: the items never wait, so they run one at a time";
     Diagnostic::lint(codes::NEVER_AT_ONCE, span, message).with_hint(
-        "leave it out, or wait for something in each item: `call`, or `spawn` with `result`",
+        "remove the option, or wait in each item with `call`, or with `spawn` and `result`",
     )
 }

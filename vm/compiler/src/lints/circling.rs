@@ -1,4 +1,4 @@
-//! Loops inside of functions that nothing ends: the turn would come to its limit.
+//! Lints infinite JavaScript loops inside run-time functions.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use vm::source::diagnostic::Diagnostic;
 
 use crate::syntax::parsed::File;
 
-/// The loops inside of some functions that go round for ever.
+/// Returns a lint for each infinite loop in `functions`.
 pub(super) fn look(file: &File<'_, '_>, functions: &[NodeId]) -> Vec<Diagnostic> {
     let nodes = file.semantic.nodes();
     let left = left(file);
@@ -23,17 +23,18 @@ pub(super) fn look(file: &File<'_, '_>, functions: &[NodeId]) -> Vec<Diagnostic>
             .ancestor_ids(node.id())
             .any(|id| functions.contains(&id));
         if is_own && !is_caught && !left.contains(&node.id()) {
-            let what = "this loop goes round for ever, until a limit ends the turn";
+            let what = "this loop never exits, so the turn will exceed a limit";
             let lint = Diagnostic::lint(codes::ENDLESS_TURN, node.kind().span().into(), what);
             found.push(lint.with_hint(
-                "give it a condition, or leave it with `break` or `return`; a worker that waits does so with commands: `whileLoop(() => waitFor(…))`",
+                "add a condition, `break` or `return`; to wait for messages, use commands: `whileLoop(() => \
+                 waitFor(…))`",
             ));
         }
     }
     found
 }
 
-/// Whether a node is a loop whose condition is always true.
+/// Returns whether a node is a loop whose condition is always true.
 fn repeats(kind: AstKind<'_>) -> bool {
     let holds = |condition: &Expression<'_>| match condition.without_parentheses() {
         Expression::BooleanLiteral(literal) => literal.value,
@@ -48,7 +49,7 @@ fn repeats(kind: AstKind<'_>) -> bool {
     }
 }
 
-/// What is around a node within its function, the innermost first.
+/// Returns a node's ancestors within its function, innermost first.
 fn around<'f>(file: &'f File<'_, '_>, node: NodeId) -> impl Iterator<Item = NodeId> + 'f {
     let nodes = file.semantic.nodes();
     nodes.ancestor_ids(node).take_while(|id| {
@@ -59,7 +60,7 @@ fn around<'f>(file: &'f File<'_, '_>, node: NodeId) -> impl Iterator<Item = Node
     })
 }
 
-/// The loops that something leads out of.
+/// Returns the loops that contain an exit.
 fn left(file: &File<'_, '_>) -> BTreeSet<NodeId> {
     let nodes = file.semantic.nodes();
     let is_loop = |id: &NodeId| nodes.kind(*id).is_iteration_statement();

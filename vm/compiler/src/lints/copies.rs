@@ -1,15 +1,15 @@
-//! What to write instead of changing a frozen value: the form that copies.
+//! Builds hints that replace a mutation of a frozen value with a copy.
 
 use vm::source::Span;
 
 use super::given::Role;
 use crate::syntax::parsed::File;
 
-/// How something is changed.
+/// The form of a mutation.
 pub(super) enum Part {
-    /// `s.n = 1`; with another operator it says which: `+` for `s.n += 1`.
+    /// `s.n = 1`. For a compound assignment such as `s.n += 1`, `operator` is `+`.
     Assigned { operator: &'static str, value: Span },
-    /// `s.n++`, `s.n--`: the sign.
+    /// `s.n++` or `s.n--`, with the operator `+` or `-`.
     Counted(&'static str),
     /// `s.list.push(1)`
     Called {
@@ -22,7 +22,7 @@ pub(super) enum Part {
 }
 
 impl Part {
-    /// What a method is called of.
+    /// Returns the receiver of a method call.
     pub(super) fn object(&self) -> Option<Span> {
         match self {
             Part::Called { object, .. } => Some(*object),
@@ -31,7 +31,7 @@ impl Part {
     }
 }
 
-/// Methods that change their receiver, with what to write for `LIST` and `ARGS`.
+/// Mutating methods and their copying equivalents. `LIST` and `ARGS` are placeholders.
 const METHODS: &[(&str, &str)] = &[
     ("push", "[...LIST, ARGS]"),
     ("pop", "LIST.slice(0, -1)"),
@@ -51,7 +51,7 @@ const METHODS: &[(&str, &str)] = &[
     ("clear", "new Map()"),
 ];
 
-/// Whether a method changes what it is called of.
+/// Returns whether a method mutates its receiver.
 pub(super) fn changes(method: &str) -> bool {
     METHODS.iter().any(|(name, _)| *name == method) || is_of_date(method)
 }
@@ -61,7 +61,7 @@ fn is_of_date(method: &str) -> bool {
     rest.is_some_and(|rest| rest.starts_with(|first: char| first.is_ascii_uppercase()))
 }
 
-/// The form that copies.
+/// Returns a hint that shows the copying form of a mutation.
 pub(super) fn hint(file: &File<'_, '_>, role: Role, changed: Span, part: &Part) -> String {
     let path = file.text(changed);
     match part {
@@ -95,13 +95,13 @@ pub(super) fn hint(file: &File<'_, '_>, role: Role, changed: Span, part: &Part) 
             if role == Role::Updater && list.contains('.') && !is_of_date(method) {
                 copied(list, &form)
             } else {
-                format!("write `{form}`, which copies")
+                format!("use `{form}`, which returns a copy")
             }
         }
     }
 }
 
-/// `s.a.b = 1` as `{ ...s, a: { ...s.a, b: 1 } }`, where the path is made of names.
+/// Rewrites `s.a.b = 1` as `{ ...s, a: { ...s.a, b: 1 } }` if the path consists of plain names.
 fn copied(path: &str, value: &str) -> String {
     let names: Vec<&str> = path.split('.').collect();
     let is_name = |name: &&str| {
@@ -109,10 +109,10 @@ fn copied(path: &str, value: &str) -> String {
         signs.all(|sign| sign.is_alphanumeric() || matches!(sign, '_' | '$'))
     };
     if names.last() == Some(&"length") {
-        return "copy a part: `list.slice(0, length)`".to_owned();
+        return "return a shorter copy: `list.slice(0, length)`".to_owned();
     }
     if names.len() < 2 || names.len() > 4 || !names.iter().all(is_name) {
-        return "copy what changes: `{ ...object, [key]: value }`, `list.with(index, value)`"
+        return "return a modified copy: `{ ...object, [key]: value }` or `list.with(index, value)`"
             .to_owned();
     }
     let mut copy = value.to_owned();
@@ -135,7 +135,7 @@ mod tests {
         );
         for other in ["s[0]", "get(x).n", "s", "s.a.b.c.d"] {
             assert!(
-                copied(other, "1").starts_with("copy what changes"),
+                copied(other, "1").starts_with("return a modified copy"),
                 "{other}"
             );
         }

@@ -1,7 +1,8 @@
-//! Workers that wait for each other in a cycle, without a timeout.
+//! Lints cycles of workers that wait for each other without a timeout.
 //!
-//! A cycle blocks if it contains something scarce: the slots of a `limit`, or a daemon with one instance that handles one
-//! message at a time. Whether instances with keys block each other depends on the keys, which only a run knows.
+//! A cycle can deadlock if it contains a scarce resource: the slots of a `limit`, or a single-instance daemon that
+//! handles one message at a time. Cycles between keyed instances are not reported, because keys are known only at run
+//! time.
 
 use std::collections::VecDeque;
 
@@ -14,7 +15,7 @@ use super::walk::all;
 use super::{Trees, Worker};
 use crate::tree::{CommandKind, Operand};
 
-/// A command that waits for a worker, by the index of that worker.
+/// A wait: the index of the awaited worker and the span of the command.
 type Edge = (usize, Span);
 
 pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
@@ -34,13 +35,13 @@ pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
     found
 }
 
-/// Whether all runs of a worker share a number of slots.
+/// Returns whether all runs of a worker share one concurrency limit.
 fn has_slots(worker: &Worker<'_>) -> bool {
     let rule = worker.limit;
     rule.is_some_and(|rule| rule.property("runs").is_some() && rule.property("per").is_none())
 }
 
-/// Whether a run takes no message while it waits for a reply.
+/// Returns whether a worker has no concurrent branches, and so accepts no messages while it waits for a reply.
 fn has_one_branch(worker: &Worker<'_>) -> bool {
     let mut commands = all(worker.tree).into_iter();
     !commands.any(|command| {
@@ -69,7 +70,7 @@ fn edges(workers: &[Worker<'_>], from: usize) -> Vec<Edge> {
         let to = match &command.kind {
             CommandKind::Call(call) if call.timeout.is_none() => callee(&call.target)?,
             CommandKind::Spawn(spawn) if spawn.end.as_ref()?.timeout.is_none() => {
-                // A child is an instance of its own, so it does not wait for the one instance of a daemon.
+                // A child is a separate instance, so it does not wait for the daemon's single instance.
                 let child = spawn.worker.0 as usize;
                 Some(child).filter(|_| workers.get(child).is_some_and(|child| !is_serial(child)))?
             }
@@ -80,7 +81,7 @@ fn edges(workers: &[Worker<'_>], from: usize) -> Vec<Edge> {
     edges.collect()
 }
 
-/// The shortest way from a worker back to itself.
+/// Returns the shortest cycle from `start` back to itself.
 fn cycle(edges: &[Vec<Edge>], start: usize) -> Option<Vec<Edge>> {
     let mut seen = vec![false; edges.len()];
     let mut open = VecDeque::from([(start, Vec::new())]);
@@ -107,12 +108,12 @@ fn lint(workers: &[Worker<'_>], worker: &Worker<'_>, cycle: &[Edge]) -> Diagnost
     let chain = names.collect::<Vec<_>>().join(", which waits for ");
     let (cause, hint) = match has_slots(worker) {
         true => (
-            format!("the waiting runs can hold all slots of the `limit` of `{name}`"),
-            "put the `limit` on a worker that waits for no run of its own kind, or give the wait a `timeout`",
+            format!("the waiting runs can occupy every slot of the `limit` of `{name}`"),
+            "move the `limit` to a worker outside the cycle, or add a `timeout` to the wait",
         ),
         false => (
-            format!("`{name}` takes no message while it waits"),
-            "use `send` in one direction, or give the call a `timeout`",
+            format!("`{name}` cannot process messages while it waits"),
+            "use `send` in one direction, or add a `timeout` to the call",
         ),
     };
     let message = format!("possible deadlock: `{name}` waits for {chain}, and {cause}");

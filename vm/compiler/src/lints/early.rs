@@ -1,7 +1,7 @@
-//! Messages that come early: a wait drops what a later one takes.
+//! Lints a wait that drops messages which a later wait accepts.
 //!
-//! What comes behind a wait is followed into its continuation and out again, up to where the worker may have caused the
-//! message itself: an answer does not come early. A loop may come round again, so what is behind it is not looked at.
+//! The search follows the wait's continuation and the commands after it. It stops at a command that may cause the
+//! message, because a response cannot arrive early, and at the end of a loop body, because the loop may repeat.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,7 @@ use super::walk::{all, children, ends_run, waits};
 use super::{Trees, Worker};
 use crate::tree::{Command, CommandKind, Operand, Others, WaitFor};
 
-/// Commands behind a wait that are looked at: with more of them the first are still the likely ones.
+/// Maximum number of commands to examine after a wait. The nearest ones matter most.
 const BEHIND_MAX: usize = 200;
 
 pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
@@ -31,7 +31,7 @@ pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
     found.into_values().collect()
 }
 
-/// The commands that follow in a sequence, and those that follow that.
+/// The remaining commands of a sequence, linked to those of the enclosing sequences.
 #[derive(Clone, Copy)]
 struct Behind<'c> {
     commands: &'c [Command],
@@ -55,7 +55,7 @@ impl Search<'_, '_> {
                 }
             }
             CommandKind::Parallel { branches, .. } => {
-                // While another branch is in a delay or call, messages are kept.
+                // Messages stay in the mailbox while another branch is in a delay or call.
                 let keeps = |command: &&Command| {
                     waits(command) && !matches!(command.kind, CommandKind::WaitFor(_))
                 };
@@ -79,7 +79,7 @@ impl Search<'_, '_> {
         }
     }
 
-    /// Compares a wait with those behind it.
+    /// Compares a wait with the waits that follow it.
     fn compare(&mut self, span: Span, wait: &WaitFor, behind: Option<&Behind<'_>>) {
         if wait.others != Others::Unsaid || self.found.contains_key(&span) {
             return;
@@ -102,12 +102,12 @@ impl Search<'_, '_> {
     }
 }
 
-/// What waits take that are followed one after the other.
+/// Collects the message kinds accepted by subsequent waits.
 pub(super) struct Later<'s, 't> {
     trees: &'s Trees<'t>,
     worker: &'s Worker<'t>,
     pub(super) kinds: BTreeSet<Kind>,
-    /// Whether waits count that stand in a `whenState`: what they wait for was mostly asked for before.
+    /// Whether to include waits inside `whenState`, which usually wait for a message requested earlier.
     in_conditions: bool,
     left: usize,
 }
@@ -127,7 +127,7 @@ impl<'s, 't> Later<'s, 't> {
         }
     }
 
-    /// Follows a command. False where nothing behind it is to be looked at.
+    /// Visits a command. Returns false if the search must stop after it.
     pub(super) fn follow(&mut self, command: &Command) -> bool {
         if self.left == 0 || self.may_be_answered(command) {
             return false;
@@ -166,8 +166,9 @@ impl<'s, 't> Later<'s, 't> {
         }
     }
 
-    /// Whether what is waited for behind a command may be an answer to it: a mail asks for a decision, a bill for a payment.
-    /// For a message that comes late, whoever knows the key of an instance counts too: they can send to it at any time.
+    /// Returns whether a later message may be a response to this command, such as a payment after an invoice. The
+    /// late-message lint ignores external requests of keyed workers and daemons, because clients can send to those at
+    /// any time.
     fn may_be_answered(&self, command: &Command) -> bool {
         let is_known = self.in_conditions && (self.worker.keyed || self.worker.options.daemon);
         match &command.kind {
@@ -189,7 +190,7 @@ impl<'s, 't> Later<'s, 't> {
     }
 }
 
-/// The kinds of messages that a wait takes, where its text says so.
+/// Returns the message kinds that a wait accepts, if its predicate can be analyzed.
 pub(super) fn taken(trees: &Trees<'_>, wait: &WaitFor) -> Option<Vec<Kind>> {
     match &wait.predicate {
         Operand::Function(function) => kinds_taken(trees.text(*function)?),
@@ -200,10 +201,10 @@ pub(super) fn taken(trees: &Trees<'_>, wait: &WaitFor) -> Option<Vec<Kind>> {
 fn lint(span: Span, lost: &[Kind]) -> Diagnostic {
     let listed: Vec<String> = lost.iter().map(Kind::described).collect();
     let message = format!(
-        "a message {} that comes before this wait is over is dropped, and a later wait takes it",
+        "this wait drops a message {} that arrives early, but a later wait needs it",
         listed.join(" or ")
     );
     Diagnostic::lint(codes::EARLY_DROPPED, span, message).with_hint(
-        "keep it for that wait: `{ others: \"keep\" }`; where it cannot come early, say `{ others: \"drop\" }`",
+        "add `{ others: \"keep\" }` to keep the message, or `{ others: \"drop\" }` if it cannot arrive early",
     )
 }

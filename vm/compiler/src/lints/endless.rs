@@ -1,4 +1,4 @@
-//! Loops that go round without ever waiting: the turn would end at a limit.
+//! Lints a `whileLoop` that can repeat forever without waiting.
 
 use std::collections::BTreeSet;
 
@@ -27,14 +27,14 @@ fn lint(span: Span) -> Diagnostic {
     Diagnostic::lint(
         codes::ENDLESS_TURN,
         span,
-        "this loop can go round for ever without waiting, until a limit ends the turn",
+        "this loop can repeat forever without waiting, so the turn will exceed a limit",
     )
     .with_hint(
-        "wait in every round (`waitFor`, `when`, `delay`, `call`), or leave it with `loop.break()`",
+        "wait in every iteration (`waitFor`, `when`, `delay`, `call`), or exit with `loop.break()`",
     )
 }
 
-/// Whether something inside a loop leads out of it.
+/// Returns whether a loop body contains an exit from the loop.
 fn can_leave(label: Label, body: &Command) -> bool {
     let inside = all(body);
     let own: Vec<Label> = inside
@@ -49,7 +49,7 @@ fn can_leave(label: Label, body: &Command) -> bool {
     })
 }
 
-/// The label that a sequence or loop has.
+/// Returns the label of a sequence or loop.
 fn target(command: &Command) -> Option<Label> {
     match &command.kind {
         CommandKind::While { label, .. } => Some(*label),
@@ -59,18 +59,18 @@ fn target(command: &Command) -> Option<Label> {
     }
 }
 
-/// Whether a loop that nothing leaves surely goes round for ever, once it has come to where it does not wait.
+/// Returns whether a loop without an exit must repeat forever once an iteration completes without waiting.
 fn spins(body: &Command) -> bool {
     let inside = all(body);
     if !inside.iter().any(|command| waits(command)) {
         return true;
     }
-    // A condition that nothing in the loop changes stays as it is.
+    // If the loop modifies no state, its conditions never change.
     let changes = |command: &&Command| matches!(command.kind, CommandKind::ModifyState { .. });
     passes(body) && !inside.iter().any(changes)
 }
 
-/// Whether a command can end without having waited.
+/// Returns whether a command can complete without waiting.
 fn passes(command: &Command) -> bool {
     match &command.kind {
         CommandKind::Sequence { exit, body } => exit.is_none() && body.iter().all(passes),
@@ -88,7 +88,7 @@ fn passes(command: &Command) -> bool {
         | CommandKind::Cancel { .. }
         | CommandKind::ModifyState { .. }
         | CommandKind::Replace { .. } => true,
-        // What else there is may wait, or leave: nothing is said then.
+        // Other commands may wait or exit, so do not warn.
         _ => false,
     }
 }

@@ -1,7 +1,7 @@
-//! Reads what simple functions of scripts do from their text: which messages a predicate takes, what an updater
-//! does to a state.
+//! Analyzes the source of simple functions: the message types that a predicate accepts and the changes that an updater
+//! makes.
 //!
-//! Guarantees: what is not one of the known forms is unknown.
+//! Any unrecognized form yields `None`.
 
 use std::collections::BTreeSet;
 
@@ -14,10 +14,10 @@ use oxc_parser::Parser;
 use oxc_span::SourceType;
 use oxc_syntax::operator::{BinaryOperator, LogicalOperator};
 
-/// Types of messages.
+/// A set of message types.
 pub(super) type Types = BTreeSet<String>;
 
-/// The types of all messages that a predicate can take; nothing where it cannot be known.
+/// Returns all message types that a predicate can accept, or `None` if unknown.
 pub(super) fn types_taken(text: &str) -> Option<Types> {
     with_function(text, |parameters, body| {
         let message = Message::of(parameters)?;
@@ -25,7 +25,7 @@ pub(super) fn types_taken(text: &str) -> Option<Types> {
     })?
 }
 
-/// How a predicate names its message.
+/// How a predicate binds its message parameter.
 enum Message {
     /// `m => m.type`
     Whole(String),
@@ -123,19 +123,19 @@ impl Message {
     }
 }
 
-/// What an updater does to one part of a state.
+/// An updater's effect on one property of a state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Change {
-    /// It puts more at the end of a list.
+    /// Appends to an array.
     Adds,
-    /// It sets a key that is computed.
+    /// Sets a computed key.
     AddsKey,
-    /// It makes it anew.
+    /// Replaces the value.
     Sets,
 }
 
-/// What an updater does to the parts of a state, by their names; the empty name is the state itself. What is not
-/// named stays. Nothing where it cannot be known. `steps`: how many functions are called before the updater is there.
+/// Returns an updater's changes by property name, or `None` if unknown. The empty name denotes the whole state. `steps`
+/// is the number of curried calls that precede the updater.
 pub(super) fn changes(text: &str, steps: usize) -> Option<Vec<(String, Change)>> {
     with_nested_function(text, steps, |parameters, body| {
         let BindingPattern::BindingIdentifier(state) = &parameters.items.first()?.pattern else {
@@ -173,7 +173,7 @@ fn changes_of(body: &Expression<'_>, state: &str) -> Option<Vec<(String, Change)
     Some(changes)
 }
 
-/// How an expression is a part of the state and more.
+/// Returns how an expression extends the part of the state that `is_part` matches, if it does.
 fn growth(
     expression: &Expression<'_>,
     is_part: &dyn Fn(&Expression<'_>) -> bool,
@@ -241,7 +241,8 @@ pub(super) fn with_function<T>(
     with_nested_function(text, 0, read)
 }
 
-/// Reads the function literal of a text, or the one that it returns after so many calls, where its body is one expression.
+/// Parses `text` as a function literal, descends through `steps` returned functions, and passes the result to `read`.
+/// Each body must be a single expression.
 fn with_nested_function<T>(
     text: &str,
     steps: usize,
@@ -249,7 +250,7 @@ fn with_nested_function<T>(
 ) -> Option<T> {
     let allocator = Allocator::default();
     let text = format!("({text})");
-    // The text was accepted as a part of its file, so its nesting is bounded.
+    // The enclosing file has passed the nesting check, so parsing is safe.
     let parsed = Parser::new(&allocator, &text, SourceType::ts())
         .with_options(oxc_parser::ParseOptions {
             preserve_parens: false,
@@ -269,7 +270,7 @@ fn with_nested_function<T>(
     Some(read(function.0, function.1))
 }
 
-/// The parameters of a function literal and the one expression that it returns.
+/// Returns the parameters and the single returned expression of a function literal.
 fn literal<'f, 'a>(
     expression: &'f Expression<'a>,
 ) -> Option<(&'f FormalParameters<'a>, &'f Expression<'a>)> {

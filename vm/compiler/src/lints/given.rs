@@ -1,7 +1,6 @@
-//! The functions that commands were given: what each is for, and which of its arguments are frozen.
+//! Collects the functions passed to commands, with their roles and frozen arguments.
 //!
-//! Before: trees. After: the lints that look into functions. Guarantees: a function that is named twice for the same is
-//! there once.
+//! A function that a command uses twice in the same role is listed once.
 
 use std::collections::BTreeSet;
 
@@ -11,36 +10,36 @@ use super::Trees;
 use super::walk::all;
 use crate::tree::{Command, CommandKind, FunctionId, Operand};
 
-/// What a function is for.
+/// The purpose of a function.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Role {
-    /// It says whether a message or value matches.
+    /// Tests whether a message or value matches.
     Predicate,
-    /// It makes the next state of the last.
+    /// Computes the next state from the current one.
     Updater,
-    /// It makes the first state.
+    /// Computes the initial state.
     Initialiser,
-    /// It reads states, messages or other refs.
+    /// Derives a value from states, messages or other refs.
     Reader,
-    /// It computes a reactive function.
+    /// The body of a reactive function.
     Reactive,
 }
 
 /// A function with its role.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Given {
-    /// Its text.
+    /// The span of the function's source.
     pub(super) text: Span,
     pub(super) role: Role,
-    /// Whether the function of that role is what this one returns.
+    /// Whether `role` applies to the function that this one returns.
     pub(super) returned: bool,
-    /// Which of the arguments of this one are frozen.
+    /// Whether each argument is frozen.
     pub(super) frozen: Vec<bool>,
-    /// The command.
+    /// The span of the command.
     pub(super) command: Span,
 }
 
-/// All functions of all commands.
+/// Returns the functions of all commands.
 pub(super) fn functions(trees: &Trees<'_>) -> BTreeSet<Given> {
     let mut found = BTreeSet::new();
     for command in trees.workers.iter().flat_map(|worker| all(worker.tree)) {
@@ -55,7 +54,7 @@ pub(super) fn functions(trees: &Trees<'_>) -> BTreeSet<Given> {
             }));
         };
         if let CommandKind::React { function } = command.kind {
-            // `get` is a function; what follows are values.
+            // The first argument is `get`; the others are frozen values.
             add(function, Role::Reactive, false, vec![false]);
         }
         for (operand, role) in operands(command) {
@@ -83,7 +82,7 @@ pub(super) fn functions(trees: &Trees<'_>) -> BTreeSet<Given> {
     found
 }
 
-/// What a command is given, with the role of a function in its place.
+/// Returns a command's operands, each with the role that a function would have in that position.
 fn operands(command: &Command) -> Vec<(&Operand, Option<Role>)> {
     let value = |operand| (operand, None);
     match &command.kind {
@@ -100,7 +99,7 @@ fn operands(command: &Command) -> Vec<(&Operand, Option<Role>)> {
         CommandKind::When(when) => vec![(&when.predicate, Some(Role::Predicate))],
         CommandKind::WhenState { condition, .. } => vec![value(condition)],
         CommandKind::WithState { initial, .. } => vec![(initial, Some(Role::Initialiser))],
-        // The first step of an updater of two is given the message, the second the state.
+        // A curried updater receives the message first and then the state.
         CommandKind::ModifyState { updater, .. } => vec![(updater, Some(Role::Updater))],
         CommandKind::ForEach { items, .. } => vec![value(items)],
         CommandKind::AtOnce(each) => vec![value(&each.items)],
@@ -114,7 +113,8 @@ fn operands(command: &Command) -> Vec<(&Operand, Option<Role>)> {
     }
 }
 
-/// The selectors and combiners of an operand at any depth. What another one computed may be new, and not frozen.
+/// Returns all selectors and combiners in an operand, with their frozen arguments. The result of another selector or
+/// combiner may be a new, mutable value.
 fn readers(operand: &Operand) -> Vec<(FunctionId, Vec<bool>)> {
     let mut found = Vec::new();
     let mut open = vec![operand];

@@ -1,4 +1,4 @@
-//! State that only grows: a loop of a daemon adds to it, and nothing ever takes anything out.
+//! Lints daemon state that grows in a loop and never shrinks.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use crate::tree::{Command, CommandKind, Operand};
 
 pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
     let mut found: BTreeMap<Span, Diagnostic> = BTreeMap::new();
-    // An ephemeral worker ends, and what it kept with it.
+    // Other workers end, which frees their state.
     for worker in trees.workers.iter().filter(|worker| worker.options.daemon) {
         for updates in updates(trees, worker).values() {
             for (span, part, change) in growing(updates) {
@@ -34,21 +34,21 @@ fn lint(span: Span, part: &str, change: Change) -> Diagnostic {
     };
     let how = match change {
         Change::AddsKey => "grows with every new key",
-        _ => "grows with every round",
+        _ => "grows in every iteration",
     };
     let hint = match change {
         Change::AddsKey => {
-            "give the worker a `key`, so that each has a state of its own, or remove what is old"
+            "give the worker a `key` so that each key has its own instance, or remove old entries"
         }
-        _ => "keep the last ones (`.slice(-100)`) or a sum, or send them to where they are kept",
+        _ => "retain only recent items (`.slice(-100)`) or an aggregate, or send the items to external storage",
     };
-    let message = format!("{what} {how}: this daemon never takes anything out");
+    let message = format!("{what} {how}, and this daemon never removes anything from it");
     Diagnostic::lint(codes::GROWING_STATE, span, message)
-        .with_note("state is in memory and in every snapshot, and has a limit (`state_bytes`)")
+        .with_note("state is held in memory, stored in every snapshot and limited by `state_bytes`")
         .with_hint(hint)
 }
 
-/// One update of a state: what it does to its parts, unknown where it cannot be read.
+/// One `modifyState` command. `changes` is `None` if the updater cannot be analyzed.
 struct Update {
     span: Span,
     in_loop: bool,
@@ -57,7 +57,7 @@ struct Update {
 
 fn updates(trees: &Trees<'_>, worker: &Worker<'_>) -> BTreeMap<Handle, Vec<Update>> {
     let mut updates: BTreeMap<Handle, Vec<Update>> = BTreeMap::new();
-    // For each command the states that are open around the innermost loop.
+    // Each entry has a command, the states in scope, and the states declared outside the innermost loop.
     let mut open: Vec<(&Command, Vec<Handle>, Vec<Handle>)> =
         vec![(worker.tree, Vec::new(), Vec::new())];
     while let Some((command, states, looped)) = open.pop() {
@@ -96,7 +96,7 @@ fn changes_of(
     }
 }
 
-/// The updates in a loop that add to a part which nothing else changes otherwise.
+/// Returns the updates in a loop that grow a property which no other update replaces.
 fn growing(updates: &[Update]) -> Vec<(Span, String, Change)> {
     let mut all: Vec<(&Update, &String, Change)> = Vec::new();
     for update in updates {
@@ -107,7 +107,7 @@ fn growing(updates: &[Update]) -> Vec<(Span, String, Change)> {
     }
     let only_grows = |part: &str| {
         all.iter().all(|(_, other, change)| {
-            // An update of the whole state that is known only adds keys to it.
+            // Replacing any property counts as shrinking the state as a whole.
             let touches = other.as_str() == part || part.is_empty();
             !touches || *change != Change::Sets
         })

@@ -1,7 +1,7 @@
-//! Comments that silence lints: `// troupe-ignore W0003: reason`, at the end of the line or on a line of its own before.
+//! Applies `// troupe-ignore W0003: reason` comments, written at the end of a line or on the line before.
 //!
-//! Before: the comments of all files, and all lints. After: the lints that are left. Guarantees: a comment that
-//! silences nothing, gives no reason, or names what cannot be silenced is a lint itself, so that none is left behind.
+//! A comment that suppresses nothing, has no reason or names a code that is not a lint is itself reported, so that
+//! stale comments get removed.
 
 use std::collections::BTreeSet;
 
@@ -11,17 +11,18 @@ use vm::source::{Lookup, Source, Sources, Span};
 
 use crate::syntax::IGNORE;
 
-/// What a comment says.
+/// A parsed `troupe-ignore` comment.
 struct Ignore {
     span: Span,
     codes: Vec<String>,
     has_reason: bool,
-    /// The file, by the offset at which it begins, and the line that it is about.
+    /// The base offset of the file, and the line that the comment applies to.
     line: (u32, u32),
     used: BTreeSet<String>,
 }
 
-/// The lints without those that comments silence; `comments` are the places of comments with the word.
+/// Removes suppressed lints and adds lints for invalid or unused comments. `comments` are the spans of the comments
+/// that contain `troupe-ignore`.
 pub(crate) fn apply(
     lints: Vec<Diagnostic>,
     comments: &[Span],
@@ -71,7 +72,7 @@ fn ignore(span: Span, sources: &Sources) -> Option<Ignore> {
     })
 }
 
-/// The line of a comment; of one that stands alone, the next that holds more than a comment.
+/// Returns the line that a comment applies to: its own, or the next line of code if the comment is alone on its line.
 fn line_meant(source: &Source, offset: u32) -> u32 {
     let own = source.position(offset).line;
     let before = &source.text[..offset as usize];
@@ -92,21 +93,21 @@ fn complaints(ignore: &Ignore) -> Vec<Diagnostic> {
     let lint = |code, message: String| Diagnostic::lint(code, ignore.span, message);
     let mut found = Vec::new();
     if ignore.codes.is_empty() || !ignore.has_reason {
-        let example = "write `// troupe-ignore W0003: the reason`";
-        let message = "the comment does not say what is ignored, or why".to_owned();
+        let example = "use `// troupe-ignore W0003: the reason`";
+        let message = "`troupe-ignore` requires a lint code and a reason".to_owned();
         found.push(lint(codes::BAD_IGNORE, message).with_hint(example));
     }
     for code in &ignore.codes {
         let is_lint = |known: &&codes::ErrorCode| known.code == code && known.code.starts_with('W');
         if !codes::ALL.iter().any(|known| is_lint(&known)) {
-            let message = format!("`{code}` cannot be ignored: it is no lint");
+            let message = format!("cannot ignore `{code}` because it is not a lint code");
             found.push(
-                lint(codes::BAD_IGNORE, message).with_hint("lints have codes that begin with `W`"),
+                lint(codes::BAD_IGNORE, message).with_hint("lint codes start with `W`"),
             );
         } else if !ignore.used.contains(code) {
-            let message = format!("there is no {code} here to ignore");
+            let message = format!("unused `troupe-ignore`: {code} is not reported here");
             let unused = lint(codes::UNUSED_IGNORE, message).with_hint("remove the comment");
-            // With other codes in it, a person decides.
+            // Offer no automatic fix if the comment lists other codes too.
             found.push(match ignore.codes.len() {
                 1 => unused.with_fix(Fix::new(
                     "remove the comment",

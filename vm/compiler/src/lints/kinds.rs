@@ -1,6 +1,6 @@
-//! Kinds of messages: what the text of a predicate says of those that it takes.
+//! Infers the kinds of messages that a predicate accepts from its source.
 //!
-//! `m => m.type === "paid" || m.refund` takes two kinds. Guarantees: what is not one of the known forms is unknown.
+//! For example, `m => m.type === "paid" || m.refund` accepts two kinds. Any unrecognized form yields `None`.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use oxc_syntax::operator::{BinaryOperator, LogicalOperator, UnaryOperator};
 
 use super::functions::with_function;
 
-/// The properties that a message has, with the value where only one is taken.
+/// The properties that a message must have, each with its value if only one value is accepted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Kind(BTreeMap<String, Option<String>>);
 
@@ -20,7 +20,7 @@ impl Kind {
         vec![Kind(BTreeMap::from([(property.to_owned(), value)]))]
     }
 
-    /// Messages that are of both kinds; none where a property would have two values.
+    /// Returns the intersection of two kinds, or `None` if they require different values for a property.
     fn and(&self, other: &Kind) -> Option<Kind> {
         let mut both = self.clone();
         for (property, value) in &other.0 {
@@ -34,7 +34,8 @@ impl Kind {
         Some(both)
     }
 
-    /// Whether no message of this kind is of the other: a property has another value, or each has some of its own.
+    /// Returns whether two kinds are distinct: they require different values for a property, or share no value and each
+    /// requires a property that the other does not.
     pub(super) fn differs(&self, other: &Kind) -> bool {
         let mut is_same = false;
         for (property, value) in &self.0 {
@@ -50,7 +51,7 @@ impl Kind {
         !is_same && has_own(self, other) && has_own(other, self)
     }
 
-    /// In words, behind "a message".
+    /// Describes the kind as a phrase that follows "a message".
     pub(super) fn described(&self) -> String {
         if let Some(Some(value)) = self.0.get("type") {
             return format!("of type {value}");
@@ -63,18 +64,18 @@ impl Kind {
     }
 }
 
-/// The kinds of all messages that a predicate can take; nothing where it cannot be known.
+/// Returns all kinds of messages that a predicate can accept, or `None` if unknown.
 pub(super) fn kinds_taken(text: &str) -> Option<Vec<Kind>> {
     with_function(text, |parameters, body| {
         Message::of(parameters)?.kinds(body)
     })?
 }
 
-/// How a predicate names its message.
+/// How a predicate binds its message parameter.
 enum Message {
     /// `m => m.paid`
     Whole(String),
-    /// `({ paid }) => paid`: the names of its properties by those of the variables.
+    /// `({ paid }) => paid`: maps variable names to property names.
     Parts(BTreeMap<String, String>),
 }
 
@@ -171,7 +172,7 @@ impl Message {
         kinds.collect()
     }
 
-    /// The property of the message that an expression reads: `m.paid`, `m?.paid`, `m.paid.cents`, `paid`.
+    /// Returns the message property that an expression reads: `m.paid`, `m?.paid`, `m.paid.cents` or `paid`.
     fn property(&self, expression: &Expression<'_>) -> Option<String> {
         let member = match (self, expression) {
             (Message::Parts(parts), Expression::Identifier(name)) => {
@@ -191,7 +192,7 @@ impl Message {
     }
 }
 
-/// A value that is written down, as it is written in JSON.
+/// Formats a string, number or boolean literal as JSON.
 fn literal(expression: &Expression<'_>) -> Option<String> {
     match expression {
         Expression::StringLiteral(text) => Some(format!("\"{}\"", text.value)),

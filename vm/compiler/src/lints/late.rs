@@ -1,5 +1,4 @@
-//! Messages that come late: they start a worker with `key` anew after its end, which does again what it did, or hides
-//! its result.
+//! Lints keyed workers that a late message would restart, repeating their side effects or hiding their result.
 
 use vm::codes;
 use vm::data::Data;
@@ -19,10 +18,10 @@ pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
         is_asked && takes_messages(worker.tree) && can_end(worker.tree)
     });
     let found = begin_again.filter_map(|worker| match first(worker.tree)? {
-        First::Act(span) => Some(lint(worker, "does this once more", span)),
+        First::Act(span) => Some(lint(worker, "repeats this command", span)),
         First::Wait(span, wait) => {
             let late = hides(trees, worker, wait)?;
-            let what = format!("waits here, and hides its result, if the message is one {late}");
+            let what = format!("waits here and hides the previous result if it was started by a message {late}");
             Some(lint(worker, &what, span))
         }
     });
@@ -31,13 +30,14 @@ pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
 
 fn lint(worker: &Worker<'_>, what: &str, place: Span) -> Diagnostic {
     let message = format!(
-        "a message that comes after the end of `{}` starts it again",
+        "a message that arrives after `{}` has ended starts a new run",
         worker.name
     );
     Diagnostic::lint(codes::STARTS_AGAIN, worker.span, message)
-        .with_related(place, format!("then it {what}"))
+        .with_related(place, format!("the new run {what}"))
         .with_hint(
-            "make such messages dead letters: `reuse: \"reject\"`; where they are to start it, say `reuse: \"restart\"`",
+            "add `reuse: \"reject\"` to turn late messages into dead letters, or `reuse: \"restart\"` if a new \
+             run is intended",
         )
 }
 
@@ -50,15 +50,15 @@ fn can_end(tree: &Command) -> bool {
     !ends(tree) || all(tree).into_iter().any(ends_run)
 }
 
-/// What a run does first that others notice, or the wait before which it does nothing.
+/// The first externally visible action of a run, or its first wait if that comes earlier.
 enum First<'c> {
     Act(Span),
     Wait(Span, &'c WaitFor),
 }
 
-/// None where it takes any message first.
+/// Returns the first action or wait, or `None` if the run starts by accepting any message.
 fn first(tree: &Command) -> Option<First<'_>> {
-    // The last is the next: in the order in which they run.
+    // A stack, so commands are pushed in reverse execution order.
     let mut open = vec![tree];
     while let Some(command) = open.pop() {
         match &command.kind {
@@ -90,8 +90,8 @@ fn first(tree: &Command) -> Option<First<'_>> {
     None
 }
 
-/// The messages that begin a run which does not take them, although the last one did. None where there is no result
-/// that it would hide.
+/// Describes a message that a later wait accepts but the first wait does not, so that the new run would block. Returns
+/// `None` if the worker has no result to hide.
 fn hides(trees: &Trees<'_>, worker: &Worker<'_>, wait: &WaitFor) -> Option<String> {
     let has_result = all(worker.tree).into_iter().any(|command| {
         let result = match &command.kind {

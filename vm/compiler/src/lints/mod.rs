@@ -1,9 +1,7 @@
-//! Lints over whole trees: what runs, and does not do what its author can have meant; and errors of functions that
-//! can only fail whenever they run.
+//! Analyzes the command trees of a program for likely mistakes, and for functions that always fail.
 //!
-//! Before: the trees of all workers of a program. After: `check`, `deploy`, editors. Guarantees: one that is not
-//! sure is silent; a place is named once, however often a command is used. Leaves to others: lints that the compiler
-//! and expansion find on their way, and what a comment silences (`ignores`).
+//! Lints stay silent when unsure, and report each location once even if a command is used several times. The bytecode
+//! compiler and the build stage report some lints of their own.
 
 mod at_once;
 mod circling;
@@ -31,34 +29,34 @@ use vm::source::{Sources, Span};
 
 use crate::tree::{Command, FunctionId};
 
-/// The workers of a program before they are lowered.
+/// The workers of a program before lowering.
 pub(crate) struct Trees<'a> {
     pub(crate) workers: Vec<Worker<'a>>,
-    /// The text of each function of the run stage, where it is a literal.
+    /// The source span of each run-time function that is a literal.
     pub(crate) functions: Vec<Option<Span>>,
     pub(crate) sources: &'a Sources,
 }
 
-/// One of them.
+/// A worker and the options that lints need.
 pub(crate) struct Worker<'a> {
     pub(crate) name: &'a str,
     pub(crate) options: &'a WorkerOptions,
     pub(crate) keyed: bool,
-    /// Whether it says what a message does that comes after its end.
+    /// Whether the `reuse` option is set explicitly.
     pub(crate) says_reuse: bool,
-    /// Whether others may look at its state by functions of its own.
+    /// Whether the worker has `query` functions.
     pub(crate) queried: bool,
-    /// Whether it is found by labels.
+    /// Whether the worker has a `labels` function.
     pub(crate) labelled: bool,
-    /// Its option `limit`.
+    /// The `limit` option.
     pub(crate) limit: Option<&'a vm::data::Data>,
-    /// The call of `act`.
+    /// The span of the `act` call.
     pub(crate) span: Span,
     pub(crate) tree: &'a Command,
 }
 
 impl<'a> Trees<'a> {
-    /// The text of a function.
+    /// Returns the source text of a function.
     fn text(&self, function: FunctionId) -> Option<&'a str> {
         let span = self.functions.get(function.0 as usize).copied().flatten()?;
         let text = self.sources.slice(span);
@@ -66,7 +64,7 @@ impl<'a> Trees<'a> {
     }
 }
 
-/// All that is found in some trees, in no order.
+/// Runs all lints and returns their diagnostics, unsorted.
 pub(crate) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
     let mut found = unreachable::check(trees);
     found.extend(endless::check(trees));

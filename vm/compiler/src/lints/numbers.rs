@@ -1,6 +1,6 @@
-//! Whole numbers that no number of the language is equal to: an id of 64 bits, written without quotes.
+//! Lints integer literals that a double cannot represent exactly, such as unquoted 64-bit ids.
 //!
-//! Guarantees: what is written as JavaScript would print it is silent.
+//! A literal that JavaScript would print unchanged is not reported.
 
 use oxc_ast::AstKind;
 use vm::codes;
@@ -12,7 +12,7 @@ use vm::text::number::number_to_text;
 use super::Trees;
 use crate::syntax::parsed;
 
-/// Every whole number of fewer digits is exact.
+/// Every integer with fewer digits is exact.
 const DIGITS: usize = 16;
 
 pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
@@ -36,7 +36,7 @@ pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
     found
 }
 
-/// Whether a file may have one: most have none, and parsing costs more than the look.
+/// Returns whether a file contains a long run of digits. This cheap test avoids parsing most files.
 fn has_long_number(text: &str) -> bool {
     let is_part = |byte: &u8| byte.is_ascii_digit() || *byte == b'_';
     let mut parts = text.as_bytes().split(|byte| !is_part(byte));
@@ -49,7 +49,7 @@ fn lint(text: &str, value: f64, span: Span) -> Option<Diagnostic> {
         return None;
     }
     let nearest = number_to_text(value);
-    let message = format!("{text} is beyond 2^53 and not exact: it is {nearest}");
-    let hint = format!("write it as a string: \"{digits}\"");
+    let message = format!("{text} exceeds 2^53 and is rounded to {nearest}");
+    let hint = format!("use a string: \"{digits}\"");
     Some(Diagnostic::lint(codes::INEXACT_NUMBER, span, message).with_hint(hint))
 }

@@ -1,4 +1,4 @@
-//! Workers whose `query` or `labels` looks at a state that they never have.
+//! Lints workers that have `query` or `labels` but no state.
 
 use vm::codes;
 use vm::source::diagnostic::Diagnostic;
@@ -19,12 +19,12 @@ pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
         let name = worker.name;
         let message = match worker.queried {
             true => format!(
-                "`{name}` has a `query` and no `withState`: its functions always get `undefined`"
+                "`{name}` has a `query` but no `withState`, so its query functions always receive `undefined`"
             ),
-            false => format!("`{name}` has `labels` and no `withState` to make them of"),
+            false => format!("`{name}` has `labels` but no `withState` to compute them from"),
         };
         Diagnostic::lint(codes::NO_STATE, worker.span, message)
-            .with_hint("keep what is asked for in a state: `withState(() => …, state => …)`")
+            .with_hint("store the data in a state: `withState(() => …, state => …)`")
     };
     stateless.map(lint).collect()
 }

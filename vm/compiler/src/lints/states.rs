@@ -1,6 +1,6 @@
-//! Names of states that a worker of the program does not have: `stateOf(worker("Account", id), "balanse")`.
+//! Lints unknown state names, as in `stateOf(worker("Account", id), "balanse")`.
 //!
-//! Guarantees: a worker that another program has, and a name that is computed, are silent.
+//! Workers of other programs and computed names are not checked.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -62,19 +62,19 @@ fn lint(names: &Names<'_>, worker: &str, state: &str, span: Span) -> Option<Diag
     if states.contains(state) {
         return None;
     }
-    let what = format!("`{worker}` has no state with the name \"{state}\"");
+    let what = format!("`{worker}` has no state named \"{state}\"");
     let lint = Diagnostic::lint(codes::UNKNOWN_STATE, span, what);
     let listed: Vec<String> = states.iter().map(|name| format!("\"{name}\"")).collect();
     Some(match closest(state, states.iter().copied()) {
         Some(guess) => lint.with_hint(format!("did you mean \"{guess}\"?")),
         None if states.is_empty() => lint.with_hint(format!(
-            "name it there: `withState(() => …, h => …, {{ as: \"{state}\" }})`"
+            "name the state in that worker: `withState(() => …, h => …, {{ as: \"{state}\" }})`"
         )),
         None => lint.with_hint(format!("its states are {}", listed.join(", "))),
     })
 }
 
-/// The worker and the state that a call of `stateOf` names, and where the state is named.
+/// Returns the worker name, state name and state name span of a `stateOf` call.
 fn read<'a>(kind: AstKind<'a>) -> Option<(&'a str, &'a str, Span)> {
     let AstKind::CallExpression(call) = kind else {
         return None;
@@ -89,7 +89,7 @@ fn read<'a>(kind: AstKind<'a>) -> Option<(&'a str, &'a str, Span)> {
     }
 }
 
-/// The name in `worker("Name", …)` or `Name`.
+/// Returns the name in `worker("Name", …)` or `Name`.
 fn named<'a>(of: &'a Expression<'a>) -> Option<&'a str> {
     match of {
         Expression::Identifier(name) => Some(name.name.as_str()),

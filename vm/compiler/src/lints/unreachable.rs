@@ -1,4 +1,4 @@
-//! Commands that are never reached: they stand in a sequence behind one that never goes on.
+//! Lints commands that follow a diverging command in a sequence.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,7 @@ pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
         unreached,
         first,
     } = found;
-    // A command value may be used more than once: it is said only where no use is reached.
+    // A command value can be used more than once. Report it only if no use is reachable.
     let never = first
         .into_iter()
         .filter(|(span, _)| unreached.contains(span) && !reached.contains(span));
@@ -28,16 +28,16 @@ pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
 }
 
 fn lint(span: Span, ender: Span) -> Diagnostic {
-    Diagnostic::lint(codes::UNREACHABLE, span, "this command is never reached")
-        .with_related(ender, "nothing goes on behind this")
-        .with_hint("put it before, or take it out")
+    Diagnostic::lint(codes::UNREACHABLE, span, "unreachable command")
+        .with_related(ender, "execution never continues past this command")
+        .with_hint("move the command earlier, or remove it")
 }
 
 #[derive(Default)]
 struct Found {
     reached: BTreeSet<Span>,
     unreached: BTreeSet<Span>,
-    /// The first command that is not reached, with the one that never goes on.
+    /// Maps the first unreachable command of a sequence to the diverging command before it.
     first: BTreeMap<Span, Span>,
 }
 
@@ -64,11 +64,11 @@ impl Found {
     }
 }
 
-/// Whether nothing goes on behind a command: the run has ended, or it goes on elsewhere, or it never ends.
+/// Returns whether execution never continues past a command, because it ends the run, jumps or loops forever.
 pub(super) fn ends(command: &Command) -> bool {
     match &command.kind {
         CommandKind::Break { .. } | CommandKind::Continue { .. } | CommandKind::Give { .. } => true,
-        // A `done()` inside goes on behind it.
+        // A `done()` inside continues after the sequence.
         CommandKind::Sequence { exit, body } => exit.is_none() && body.iter().any(ends),
         CommandKind::WaitFor(wait) => ends(&wait.then.command) && gives_up(wait.timeout.as_ref()),
         CommandKind::Call(call) => ends(&call.then.command) && gives_up(call.timeout.as_ref()),
@@ -96,7 +96,7 @@ pub(super) fn ends(command: &Command) -> bool {
     }
 }
 
-/// Whether nothing goes on behind a wait whose time is over: without `otherwise` it fails.
+/// Returns whether a wait's timeout path diverges. Without `otherwise`, the wait fails.
 fn gives_up(timeout: Option<&Timeout>) -> bool {
     let otherwise = timeout.and_then(|timeout| timeout.otherwise.as_deref());
     otherwise.is_none_or(ends)

@@ -1,4 +1,4 @@
-//! Messages that nobody takes: a literal type that no predicate of the worker it goes to lets through.
+//! Lints messages with a literal `type` that no predicate of the target worker accepts.
 
 use std::collections::BTreeMap;
 
@@ -40,7 +40,7 @@ pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
             }
         }
     }
-    // A command value may be used more than once: it is said only where no use is taken.
+    // A command value can be used more than once. Report it only if no use is accepted.
     let lost = uses.into_iter().filter_map(|((span, kind), targets)| {
         let targets: Option<Vec<usize>> = targets.into_iter().collect();
         let first = *targets?.first()?;
@@ -56,18 +56,18 @@ pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
 
 fn lint(span: Span, kind: &str, worker: &str, types: &Types) -> Diagnostic {
     let listed: Vec<String> = types.iter().map(|kind| format!("\"{kind}\"")).collect();
-    let message = format!("`{worker}` takes no message of type \"{kind}\"");
+    let message = format!("`{worker}` never accepts a message of type \"{kind}\"");
     let diagnostic = Diagnostic::lint(codes::NEVER_TAKEN, span, message)
         .with_note(format!("it waits for {}", listed.join(", ")));
     let hint = closest(kind, types.iter().map(String::as_str)).map_or_else(
-        || "send what it waits for, or let it wait for this".to_owned(),
+        || "send one of those types, or add a wait for this type".to_owned(),
         |guess| format!("did you mean \"{guess}\"?"),
     );
     diagnostic.with_hint(hint)
 }
 
-/// The types that a worker waits for anywhere; nothing where it may take others, or where any message is of use
-/// to it because it starts a run.
+/// Returns all types that a worker waits for. Returns `None` if it may accept others, or if any message has an effect
+/// by starting a run.
 fn taken(trees: &Trees<'_>, worker: &Worker<'_>) -> Option<Types> {
     let mut types = Types::new();
     let mut waits = 0;
@@ -80,9 +80,9 @@ fn taken(trees: &Trees<'_>, worker: &Worker<'_>) -> Option<Types> {
                 types.extend(types_taken(trees.text(*predicate)?)?);
                 waits += 1;
             }
-            // It takes any message.
+            // `when` accepts any message.
             CommandKind::When(_) => return None,
-            // Its end is a message, too.
+            // A watched child's exit arrives as a message.
             CommandKind::Spawn(spawn) if spawn.watch => {
                 types.insert("exit".to_owned());
             }
@@ -93,7 +93,7 @@ fn taken(trees: &Trees<'_>, worker: &Worker<'_>) -> Option<Types> {
     (waits > 0 && (is_started || begins_with_wait(worker.tree))).then_some(types)
 }
 
-/// Whether a run does nothing before it has taken a message.
+/// Returns whether a run does nothing until it receives a message.
 fn begins_with_wait(command: &Command) -> bool {
     match &command.kind {
         CommandKind::WaitFor(_) => true,
@@ -108,7 +108,7 @@ fn begins_with_wait(command: &Command) -> bool {
     }
 }
 
-/// The workers of the children that handles stand for.
+/// Maps child handles to the indices of their workers.
 fn spawned(commands: &[&Command]) -> BTreeMap<Handle, usize> {
     let spawns = commands.iter().filter_map(|command| match &command.kind {
         CommandKind::Spawn(spawn) => Some((spawn.then.handle, spawn.worker.0 as usize)),
@@ -117,7 +117,7 @@ fn spawned(commands: &[&Command]) -> BTreeMap<Handle, usize> {
     spawns.collect()
 }
 
-/// The worker of the program that a target is.
+/// Returns the index of the target worker if it is part of this program.
 fn target_of(
     trees: &Trees<'_>,
     own: usize,
@@ -134,7 +134,7 @@ fn target_of(
     }
 }
 
-/// The literal type of a message.
+/// Returns a message's `type` if it is a string constant.
 fn type_of(message: &Operand) -> Option<String> {
     let name = Text::from("type");
     let text = |data: &Data| match data {

@@ -1,8 +1,8 @@
-//! Walks trees of commands.
+//! Traverses command trees.
 
 use crate::tree::{Command, CommandKind, Continuation, Operand, Timeout};
 
-/// The commands directly inside another.
+/// Returns the direct children of a command.
 pub(super) fn children(command: &Command) -> Vec<&Command> {
     match &command.kind {
         CommandKind::Sequence { body, .. } => body.iter().collect(),
@@ -44,13 +44,13 @@ pub(super) fn children(command: &Command) -> Vec<&Command> {
     }
 }
 
-/// What follows a wait: when it ends, and when its time is over.
+/// Returns the continuation of a wait and its timeout handler.
 fn after_wait<'c>(then: &'c Continuation, timeout: Option<&'c Timeout>) -> Vec<&'c Command> {
     let otherwise = timeout.and_then(|time| time.otherwise.as_deref());
     std::iter::once(&*then.command).chain(otherwise).collect()
 }
 
-/// Whether a command waits whenever it runs.
+/// Returns whether a command always waits.
 pub(crate) fn waits(command: &Command) -> bool {
     match &command.kind {
         CommandKind::WaitFor(_)
@@ -63,7 +63,7 @@ pub(crate) fn waits(command: &Command) -> bool {
     }
 }
 
-/// A command and all inside it.
+/// Returns a command and all its descendants.
 pub(crate) fn all(command: &Command) -> Vec<&Command> {
     let mut found = vec![command];
     let mut at = 0;
@@ -74,7 +74,7 @@ pub(crate) fn all(command: &Command) -> Vec<&Command> {
     found
 }
 
-/// Whether a command ends the worker that runs it.
+/// Returns whether a command ends the run that executes it.
 pub(super) fn ends_run(command: &Command) -> bool {
     match &command.kind {
         CommandKind::Complete { .. } | CommandKind::Fail { .. } => true,

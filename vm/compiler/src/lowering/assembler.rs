@@ -1,7 +1,6 @@
-//! Collects instructions, blocks and operands, and knows what is open at the current place.
+//! Collects instructions, blocks and operands, and tracks the open blocks.
 //!
-//! The families of lowering write through it. It numbers blocks in the order of their starts and fills
-//! in their ends and exits.
+//! Blocks are numbered in the order in which they start. Their ends and exits are filled in when they close.
 
 use vm::commands::code::ControlCode;
 use vm::commands::instruction::{Block, BlockIndex, BlockKind, Handle, Instruction};
@@ -19,7 +18,7 @@ pub(super) struct Assembler<'a> {
 }
 
 impl<'a> Assembler<'a> {
-    /// An assembler for a tree whose functions are these.
+    /// Creates an assembler for a tree that refers to `functions`.
     pub(super) fn new(functions: &'a [Data]) -> Assembler<'a> {
         Assembler {
             functions,
@@ -28,7 +27,6 @@ impl<'a> Assembler<'a> {
         }
     }
 
-    /// A function of the tree.
     pub(super) fn function(&self, function: FunctionId) -> Data {
         self.functions
             .get(function.0 as usize)
@@ -36,24 +34,23 @@ impl<'a> Assembler<'a> {
             .unwrap_or_default()
     }
 
-    /// The finished code.
     pub(super) fn finish(self) -> ControlCode {
         self.code
     }
 
-    /// Where the next instruction will stand.
+    /// Returns the index of the next instruction.
     pub(super) fn here(&self) -> u32 {
         self.code.instructions.len() as u32
     }
 
-    /// Adds an instruction.
+    /// Appends an instruction and returns its index.
     pub(super) fn emit(&mut self, instruction: Instruction, span: Span) -> usize {
         self.code.instructions.push(instruction);
         self.code.spans.push(span);
         self.code.instructions.len() - 1
     }
 
-    /// Opens a block that begins behind the next instruction, which `opening` makes.
+    /// Emits the instruction returned by `opening` and opens a block after it.
     pub(super) fn open(
         &mut self,
         kind: BlockKind,
@@ -66,7 +63,7 @@ impl<'a> Assembler<'a> {
         self.begin(kind, label)
     }
 
-    /// Opens a block that begins here.
+    /// Opens a block at the next instruction.
     pub(super) fn begin(&mut self, kind: BlockKind, label: Option<Label>) -> BlockIndex {
         let index = BlockIndex(self.code.blocks.len() as u32);
         let parent = self.open.last().map(|(block, _)| *block);
@@ -87,13 +84,13 @@ impl<'a> Assembler<'a> {
         index
     }
 
-    /// Ends the innermost block with the instruction that leaves it; it is left to here.
+    /// Emits `last` and ends the innermost block.
     pub(super) fn close(&mut self, last: Instruction, span: Span) {
         self.emit(last, span);
         self.end();
     }
 
-    /// Ends the innermost block behind the block that was ended last; it is left to here.
+    /// Ends the innermost block and sets its exit to the next instruction.
     pub(super) fn end(&mut self) {
         let here = self.here();
         if let Some((block, _)) = self.open.pop() {
@@ -103,17 +100,17 @@ impl<'a> Assembler<'a> {
         }
     }
 
-    /// Makes a closed block leave to here.
+    /// Sets the exit of a closed block to the next instruction.
     pub(super) fn exits_here(&mut self, block: BlockIndex) {
         self.exits_to(block, self.here());
     }
 
-    /// Makes a closed block leave to an instruction.
+    /// Sets the exit of a closed block.
     pub(super) fn exits_to(&mut self, block: BlockIndex, at: u32) {
         self.code.blocks[block.0 as usize].exit = at;
     }
 
-    /// The open block of a label.
+    /// Returns the open block with `label`. Fails if there is none, or if the jump would exit an undo.
     pub(super) fn labelled(&self, label: Label, span: Span) -> Result<BlockIndex, LowerError> {
         for (block, known) in self.open.iter().rev() {
             if *known == Some(label) {
@@ -126,7 +123,7 @@ impl<'a> Assembler<'a> {
         Err(LowerError::LabelOutside { span, label })
     }
 
-    /// The closest open saga, inside the closest undo.
+    /// Returns the innermost open saga, without looking past an enclosing undo.
     pub(super) fn saga(&self, span: Span) -> Result<BlockIndex, LowerError> {
         let mut open = self.open.iter().rev();
         let kind = |block: &BlockIndex| &self.code.blocks[block.0 as usize].kind;
@@ -139,12 +136,11 @@ impl<'a> Assembler<'a> {
         }
     }
 
-    /// Whether a block is a loop.
     pub(super) fn is_loop(&self, block: BlockIndex) -> bool {
         self.code.blocks[block.0 as usize].kind == BlockKind::Loop
     }
 
-    /// Refuses a handle whose block is not open.
+    /// Fails if the handle's block is not open.
     pub(super) fn check_handle(&self, handle: Handle, span: Span) -> Result<(), LowerError> {
         let mut open = self
             .open

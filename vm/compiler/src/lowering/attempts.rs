@@ -1,6 +1,6 @@
-//! `attempt`: a block in which failures are caught.
+//! Lowers `attempt`.
 //!
-//! What is done with the error stands behind the attempt; both are left to its end.
+//! The error handler is placed after the body. Both exit to the end of the handler.
 
 use vm::commands::instruction::{BlockKind, Instruction};
 use vm::source::Span;
@@ -9,7 +9,7 @@ use super::assembler::Assembler;
 use super::{LowerError, command};
 use crate::tree::{Attempt, Operand, Tries};
 
-/// Says before something that is tried again after which errors it is not, where the script does.
+/// Emits the `unless` predicate of a retry policy, if any. It precedes the retried command.
 pub(super) fn unless(
     assembler: &mut Assembler<'_>,
     tries: Option<Tries>,
@@ -22,7 +22,7 @@ pub(super) fn unless(
     Ok(())
 }
 
-/// Runs the body, and `otherwise` when it fails.
+/// Lowers the body and the `otherwise` handler.
 pub(super) fn attempt(
     assembler: &mut Assembler<'_>,
     attempt: &Attempt,

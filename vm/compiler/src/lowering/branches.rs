@@ -1,6 +1,6 @@
-//! `sequence` and `whenState`: blocks that keep no value.
+//! Lowers `sequence` and `whenState`.
 //!
-//! A sequence is a block only where some `done()` leaves it.
+//! A sequence needs a block only if a `done()` exits it.
 
 use vm::commands::instruction::{BlockKind, Instruction};
 use vm::source::Span;
@@ -9,7 +9,6 @@ use super::assembler::Assembler;
 use super::{LowerError, command};
 use crate::tree::{Command, CommandKind, Label, Operand};
 
-/// Each in order.
 pub(super) fn sequence(
     assembler: &mut Assembler<'_>,
     exit: Option<Label>,
@@ -30,7 +29,6 @@ pub(super) fn sequence(
     Ok(())
 }
 
-/// One of two, by the truth of a value.
 pub(super) fn when_state(
     assembler: &mut Assembler<'_>,
     condition: &Operand,

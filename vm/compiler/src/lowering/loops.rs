@@ -1,6 +1,4 @@
-//! `whileLoop`, `forEach`, and what leaves or repeats: `loop.break()`, `loop.continue()`, `done()`.
-//!
-//! A loop is a block that begins again at its end.
+//! Lowers `whileLoop`, `forEach`, `loop.break()`, `loop.continue()` and `done()`.
 
 use vm::commands::instruction::{BlockKind, Handle, Instruction};
 use vm::source::Span;
@@ -9,7 +7,7 @@ use super::assembler::Assembler;
 use super::{LowerError, command};
 use crate::tree::{AtOnce, Command, Label, Operand};
 
-/// Repeats the body until it leaves the loop.
+/// Lowers `whileLoop`.
 pub(super) fn repeated(
     assembler: &mut Assembler<'_>,
     label: Label,
@@ -24,7 +22,7 @@ pub(super) fn repeated(
     Ok(())
 }
 
-/// Runs the body for each item of an array.
+/// Lowers a plain `forEach`.
 pub(super) fn for_each(
     assembler: &mut Assembler<'_>,
     items: &Operand,
@@ -40,7 +38,7 @@ pub(super) fn for_each(
     Ok(())
 }
 
-/// Runs the body for each item of an array, several at a time. What is done with what they gave stands behind them.
+/// Lowers a `forEach` with concurrency or results. The `results` handler is placed after the item body.
 pub(super) fn at_once(
     assembler: &mut Assembler<'_>,
     each: &AtOnce,
@@ -82,7 +80,7 @@ pub(super) fn at_once(
     Ok(())
 }
 
-/// Ends an item with what it gives.
+/// Lowers `done(value)` in a `forEach`.
 pub(super) fn give(
     assembler: &mut Assembler<'_>,
     label: Label,
@@ -95,7 +93,7 @@ pub(super) fn give(
     Ok(())
 }
 
-/// Leaves a sequence or loop.
+/// Lowers `loop.break()` and the `done()` of a sequence.
 pub(super) fn leave(
     assembler: &mut Assembler<'_>,
     label: Label,
@@ -112,7 +110,7 @@ pub(super) fn leave(
     Ok(())
 }
 
-/// Begins a loop again.
+/// Lowers `loop.continue()`.
 pub(super) fn repeat(
     assembler: &mut Assembler<'_>,
     label: Label,

@@ -1,8 +1,7 @@
-//! Lowering: from the tree of commands to the instructions of the control level.
+//! Lowers a command tree to control instructions.
 //!
-//! The build stage comes before it, the verifier and the program after it. Handles get their places on
-//! the value stack by the nesting of blocks. What is refused here is a handle or a label that is used
-//! outside its block.
+//! Block nesting determines the position of each handle on the value stack. Handles and labels used outside their
+//! blocks are rejected here.
 
 mod assembler;
 mod attempts;
@@ -23,15 +22,15 @@ use vm::source::Span;
 use crate::tree::{Beginning, Call, Command, CommandKind, Continuation, Label, Operand};
 use assembler::Assembler;
 
-/// Why a tree cannot be lowered.
+/// An error in a command tree.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum LowerError {
-    /// A handle is used where its block is not open.
+    /// A handle is used outside its block.
     #[error("the handle is used outside its block")]
     HandleOutside {
-        /// The command that uses it.
+        /// The span of the command.
         span: Span,
-        /// The handle that is meant.
+        /// The handle.
         handle: Handle,
     },
     /// `done()`, `loop.break()` or `loop.continue()` outside its sequence or loop.
@@ -39,24 +38,24 @@ pub(crate) enum LowerError {
     LabelOutside {
         /// The command.
         span: Span,
-        /// The label that is meant.
+        /// The label.
         label: Label,
     },
     /// `compensate` outside a saga.
-    #[error("the command records an undo, and no saga is around it")]
+    #[error("`compensate` is used outside a saga")]
     SagaOutside {
         /// The command.
         span: Span,
     },
-    /// An undo that leaves or repeats something around it.
-    #[error("an undo leaves or repeats something around it")]
+    /// An undo jumps to a sequence or loop outside itself.
+    #[error("an undo cannot jump to an enclosing sequence or loop")]
     LeavesUndo {
         /// The command.
         span: Span,
     },
 }
 
-/// Lowers the root command of a worker, with the functions of its module; `span` is the place of the worker itself.
+/// Lowers a worker's root command. `functions` are those of its module, and `span` is the worker's declaration.
 pub(crate) fn lower(
     (root, beginning): (&Command, &Beginning),
     functions: &[Data],
@@ -89,7 +88,7 @@ pub(crate) fn lower(
     Ok(assembler.finish())
 }
 
-/// A run of a worker with the option `limit` begins with a call to its gate, which replies when there is room.
+/// Builds the call that starts each run of a worker with `limit`. The limiter replies when the run may proceed.
 fn ask_gate(handle: Handle, rule: &Data, span: Span) -> Call {
     let kind = CommandKind::Noop;
     let command = Box::new(Command { kind, span });

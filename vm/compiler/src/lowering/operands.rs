@@ -1,6 +1,6 @@
-//! Operands: from nested to a table in which parts come before what they are parts of.
+//! Flattens nested operands into a table in which children precede their parents.
 //!
-//! Equal constants are not shared; a program's size is bounded elsewhere. Depth is bounded by the build stage.
+//! Equal constants are not shared. Program size is limited elsewhere, and the build stage limits the depth.
 
 use vm::commands::instruction::{Operand as Flat, OperandIndex};
 use vm::source::Span;
@@ -10,7 +10,7 @@ use super::assembler::Assembler;
 use crate::tree::Operand;
 
 impl Assembler<'_> {
-    /// Adds an operand and its parts.
+    /// Adds an operand and its children to the table.
     pub(super) fn operand(
         &mut self,
         operand: &Operand,

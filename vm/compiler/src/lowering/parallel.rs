@@ -1,6 +1,6 @@
-//! `parallel` and `race`: a block whose inner blocks are branches.
+//! Lowers `parallel` and `race`.
 //!
-//! The join comes first, then the branches one behind the other; the block is left to its end.
+//! The block contains the join instruction followed by one inner block for each branch.
 
 use vm::commands::instruction::{BlockKind, Instruction};
 use vm::source::Span;
@@ -9,7 +9,6 @@ use super::assembler::Assembler;
 use super::{LowerError, command};
 use crate::tree::Command;
 
-/// Runs the branches side by side.
 pub(super) fn parallel(
     assembler: &mut Assembler<'_>,
     race: bool,

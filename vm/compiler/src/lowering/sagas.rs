@@ -1,6 +1,6 @@
-//! `saga` and `compensate`: a block that undoes its steps, and the undos.
+//! Lowers `saga` and `compensate`.
 //!
-//! An undo stands behind its step and is passed over; it can leave nothing that is around it.
+//! An undo is placed after its step and skipped during normal execution. It cannot jump to an enclosing block.
 
 use vm::commands::instruction::{BlockKind, Handle, Instruction};
 use vm::source::Span;
@@ -9,7 +9,6 @@ use super::assembler::Assembler;
 use super::{LowerError, command};
 use crate::tree::Command;
 
-/// Runs the body, and undoes its steps when it fails.
 pub(super) fn saga(
     assembler: &mut Assembler<'_>,
     (handle, body): (Handle, &Command),
@@ -23,7 +22,6 @@ pub(super) fn saga(
     Ok(())
 }
 
-/// Runs a step, and records how it is undone.
 pub(super) fn compensate(
     assembler: &mut Assembler<'_>,
     body: &Command,

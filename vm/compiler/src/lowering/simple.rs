@@ -1,7 +1,5 @@
-//! Commands that are one instruction: `send`, `reply`, `kill`, `cancel`, `delay`, `complete`, `fail`, and all of a reactive
-//! function.
-//!
-//! Their operands come first; nothing is opened.
+//! Lowers single-instruction commands: `send`, `reply`, `kill`, `cancel`, `delay`, `complete`, `fail`, and the body of
+//! a reactive function.
 
 use vm::commands::instruction::{Handle, Instruction};
 use vm::source::Span;

@@ -1,6 +1,6 @@
-//! `withState`, `modifyState` and `spawn`: blocks that keep a state or a child's address.
+//! Lowers `withState`, `modifyState` and `spawn`.
 //!
-//! The value is dropped where the block is left.
+//! A block holds a state or a child's address, which is dropped when the block exits.
 
 use vm::commands::instruction::{BlockKind, Handle, Instruction};
 use vm::source::Span;
@@ -9,7 +9,7 @@ use super::assembler::Assembler;
 use super::{LowerError, command};
 use crate::tree::{ChildEnd, Command, Operand, Spawn, Version};
 
-/// Says before a state which version its value has, where the script does.
+/// Emits the version of a state, if the script declares one. It precedes the state's block.
 pub(super) fn version(
     assembler: &mut Assembler<'_>,
     version: Option<&Version>,
@@ -26,7 +26,6 @@ pub(super) fn version(
     Ok(())
 }
 
-/// A block with state of its own.
 pub(super) fn with_state(
     assembler: &mut Assembler<'_>,
     initial: &Operand,
@@ -43,7 +42,6 @@ pub(super) fn with_state(
     Ok(())
 }
 
-/// Replaces a state.
 pub(super) fn modify(
     assembler: &mut Assembler<'_>,
     handle: Handle,
@@ -67,7 +65,6 @@ pub(super) fn modify(
     Ok(())
 }
 
-/// Starts a child.
 pub(super) fn spawn(
     assembler: &mut Assembler<'_>,
     spawn: &Spawn,
@@ -97,7 +94,7 @@ pub(super) fn spawn(
     Ok(())
 }
 
-/// Waits for the end of a child. What is done where it has no result stands behind what is done with one.
+/// Lowers the wait for a child's result. The failure handler is placed after the result handler.
 fn child_end(
     assembler: &mut Assembler<'_>,
     child: Handle,

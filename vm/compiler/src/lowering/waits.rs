@@ -1,7 +1,7 @@
-//! `waitFor`, `call`, `waitForValue` and `when`: blocks that keep a received message.
+//! Lowers `waitFor`, `call`, `waitForValue` and `when`, whose blocks hold a received message.
 //!
-//! The two branches of `when` stand one behind the other; each is left to the end of the second. So do
-//! the continuation of a wait and what is done when its time is over.
+//! The second branch of `when` is placed after the first, and a timeout handler after the continuation. In both cases
+//! the two blocks exit to the end of the second.
 
 use vm::commands::instruction::{BlockIndex, BlockKind, Instruction, Timeout as Flat};
 use vm::source::Span;
@@ -10,7 +10,6 @@ use super::assembler::Assembler;
 use super::{LowerError, command};
 use crate::tree::{Call, Others, Timeout, WaitFor, WaitForValue, When};
 
-/// Waits for a message that matches.
 pub(super) fn wait_for(
     assembler: &mut Assembler<'_>,
     wait: &WaitFor,
@@ -40,7 +39,6 @@ pub(super) fn wait_for(
     late(assembler, at, block, timeout, span)
 }
 
-/// Sends a message and waits for the reply.
 pub(super) fn call(
     assembler: &mut Assembler<'_>,
     call: &Call,
@@ -78,7 +76,6 @@ pub(super) fn call(
     late(assembler, at, block, call.timeout.as_ref(), span)
 }
 
-/// Waits for a value of a source that matches.
 pub(super) fn wait_for_value(
     assembler: &mut Assembler<'_>,
     wait: &WaitForValue,
@@ -102,7 +99,7 @@ pub(super) fn wait_for_value(
     late(assembler, at, block, wait.timeout.as_ref(), span)
 }
 
-/// The operand of a timeout; its block is lowered later.
+/// Lowers the duration of a timeout. `timeout_handler` adds its block later.
 fn timeout_operand(
     assembler: &mut Assembler<'_>,
     timeout: Option<&Timeout>,
@@ -118,8 +115,7 @@ fn timeout_operand(
     }))
 }
 
-/// What is done when the time of the wait at `at` is over; it stands behind the block of the wait, and
-/// both are left to its end.
+/// Lowers the timeout handler of the wait instruction at `at` and links the two.
 fn late(
     assembler: &mut Assembler<'_>,
     at: usize,
@@ -154,7 +150,6 @@ fn late(
     Ok(())
 }
 
-/// Takes one message and branches.
 pub(super) fn when(
     assembler: &mut Assembler<'_>,
     when: &When,

@@ -1,7 +1,7 @@
-//! Follows imports from the entry, and orders the files as they run: what a file imports before itself.
+//! Follows imports from the entry file and sorts the files into evaluation order.
 //!
-//! Guarantees: the order is that of ECMAScript (depth first, in the order of the imports); without recursion,
-//! so that no chain of imports exhausts the stack. An import that leads nowhere is left out, and said.
+//! The order is that of ECMAScript: depth first, in import order. The traversal is iterative, so a long import chain
+//! cannot overflow the stack. Unresolved imports are reported and skipped.
 
 use std::collections::BTreeMap;
 
@@ -16,11 +16,11 @@ use crate::syntax::{Request, requests};
 /// All files of a program.
 #[derive(Debug, Default)]
 pub(crate) struct Graph {
-    /// The files, the entry first, named by their paths from the root.
+    /// The files, named by their paths from the root. The entry file is first.
     pub(crate) sources: Sources,
-    /// For each file, the file that each specifier in it leads to.
+    /// For each file, the index of the file that each specifier resolves to.
     pub(crate) imports: Vec<BTreeMap<String, usize>>,
-    /// The files in the order in which they run; the entry is the last.
+    /// The evaluation order. The entry file is last.
     pub(crate) order: Vec<usize>,
 }
 
@@ -42,14 +42,14 @@ struct Loader<'f> {
 }
 
 impl Graph {
-    /// The files that an entry is made of, and what is wrong with imports.
+    /// Loads the entry file and its transitive imports. Also returns the import errors.
     pub(crate) fn load(
         entry: &str,
         files: &dyn Files,
         limits: &BuildLimits,
     ) -> Result<(Graph, Vec<Diagnostic>), Box<Rejected>> {
         let text = files.read(entry).map_err(|error| {
-            let message = format!("`{entry}` cannot be read: {error}");
+            let message = format!("cannot read `{entry}`: {error}");
             let code = match error {
                 FileError::NotText => codes::IMPORT_NOT_TEXT,
                 FileError::Outside => codes::IMPORT_OUTSIDE,
@@ -76,7 +76,7 @@ impl Graph {
     }
 }
 
-/// The files with names from the folder that all of them lie in.
+/// Renames the files to be relative to their common directory.
 pub(crate) fn named(mut sources: Sources) -> Sources {
     let shared = path::shared_folder(sources.iter().map(|source| source.name.as_str()));
     sources.rename(|name| name[shared..].to_owned());
@@ -122,7 +122,7 @@ impl Loader<'_> {
         }
     }
 
-    /// The file that an import leads to; read where it is new.
+    /// Resolves an import, loading the file if it is new.
     fn resolve(
         &mut self,
         from: usize,
@@ -170,7 +170,7 @@ impl Loader<'_> {
         self.numbers.get(path).copied()
     }
 
-    /// A file under its path, or where there is none, the first that the path may mean.
+    /// Reads `path`, or the first existing fallback if `path` does not exist.
     fn read(&self, path: &str) -> Result<(String, String), FileError> {
         let error = match self.files.read(path) {
             Ok(text) => return Ok((path.to_owned(), text)),
@@ -186,7 +186,7 @@ impl Loader<'_> {
         Err(error)
     }
 
-    /// A file whose own imports are still being followed leads back to itself.
+    /// Fails if the file's imports are still being followed, which indicates a cycle.
     fn unless_open(
         &self,
         file: usize,
@@ -204,7 +204,7 @@ impl Loader<'_> {
         Err(Some(Box::new(refusals::cycle(request, &circle))))
     }
 
-    /// Whether one more file fits; that none does is said once.
+    /// Fails if another file would exceed a limit. The diagnostic is produced only once.
     fn check_room(
         &mut self,
         bytes: usize,
@@ -223,7 +223,7 @@ impl Loader<'_> {
         }
         let diagnostic = Diagnostic::error(code, request.span, limit.message(self.limits));
         let hint =
-            "deploy what belongs together as programs of their own, which send each other messages";
+            "split the code into separate programs that communicate through messages";
         Err(Some(Box::new(diagnostic.with_hint(hint))))
     }
 
@@ -335,7 +335,7 @@ mod tests {
             ],
             &limits,
         );
-        assert_eq!(codes_of(&wrong), ["E0421"], "said once");
+        assert_eq!(codes_of(&wrong), ["E0421"], "the limit is reported once");
     }
 
     #[test]

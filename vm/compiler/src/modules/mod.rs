@@ -1,10 +1,8 @@
-//! Scripts of several files: where an import leads, and which files a program is made of.
+//! Resolves imports to find the files of a program.
 //!
-//! Before: a file that a user names, and whoever can read the files around it. After: the compiler, which
-//! takes all files in the order in which they run. Guarantees: each file is read once and stands once in a
-//! program; files have the same names wherever they lie, so that a program's hash does not depend on the folder
-//! it was made in; imports that lead in a circle, out of the root or nowhere are refused with a place.
-//! Leaves to others: reading files (`Files`), what the names of an import mean (`functions`).
+//! Each file appears once in a program. File names are relative, so a program's hash does not depend on the directory
+//! in which it was built. Cyclic imports, imports outside the root and missing files are errors. The caller provides
+//! file access through `Files`.
 
 mod graph;
 mod path;
@@ -20,34 +18,34 @@ use vm::source::diagnostic::Diagnostic;
 pub(crate) use graph::{Graph, named};
 pub use path::normal;
 
-/// What is said of a file that calls `act` nowhere, itself or by what it imports.
-pub(crate) const NO_WORKER: &str = "the module has no worker";
+/// The error message for a program that never calls `act`.
+pub(crate) const NO_WORKER: &str = "the module does not define a worker";
 
-/// Files that a script may import, by their paths from one root, with `/` between folders.
+/// The files that a script can import, addressed by `/`-separated paths from a root directory.
 pub trait Files {
-    /// The text of a file.
+    /// Returns the contents of a file.
     ///
     /// # Errors
-    /// Says why there is none.
+    /// Returns an error if the file is missing, unreadable, outside the root or not UTF-8.
     fn read(&self, path: &str) -> Result<String, FileError>;
 
-    /// The paths of the files in a folder (empty: the root), for guesses.
+    /// Returns the paths of the files in a directory, for spelling suggestions. The empty string is the root.
     fn list(&self, folder: &str) -> Vec<String>;
 }
 
-/// Why a file cannot be imported.
+/// An error reading an imported file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FileError {
-    /// There is none.
-    #[error("there is no such file")]
+    /// The file does not exist.
+    #[error("no such file")]
     Missing,
-    /// It is outside the root, by a link.
-    #[error("it lies outside the folder of the scripts")]
+    /// A symbolic link points outside the root.
+    #[error("the file is outside the script directory")]
     Outside,
-    /// It is not UTF-8.
-    #[error("it is not UTF-8 text")]
+    /// The file is not UTF-8.
+    #[error("the file is not valid UTF-8")]
     NotText,
-    /// It is there and cannot be read.
+    /// The file exists but cannot be read.
     #[error("{0}")]
     Unreadable(String),
 }
@@ -63,23 +61,23 @@ impl Files for BTreeMap<String, String> {
     }
 }
 
-/// Why files make no program: what is wrong, and the files that it is wrong in.
+/// A failed compilation: the diagnostics and the files that they refer to.
 #[derive(Clone, Debug)]
 pub struct Rejected {
-    /// The files under their paths, for rendering.
+    /// The files, for rendering the diagnostics.
     pub sources: Sources,
-    /// What is wrong, in the order of the files.
+    /// The errors, in file order.
     pub diagnostics: Vec<Diagnostic>,
 }
 
 impl Rejected {
-    /// Whether nothing is wrong but that no worker is made: a file that others import.
+    /// Returns whether the only error is that no worker is defined, as in a library module.
     #[must_use]
     pub fn has_no_worker(&self) -> bool {
         matches!(self.diagnostics.as_slice(), [only] if only.code == codes::NO_WORKERS && only.message == NO_WORKER)
     }
 
-    /// Each diagnostic as text.
+    /// Renders each diagnostic as text.
     pub fn rendered(&self, colours: bool) -> impl Iterator<Item = String> {
         self.diagnostics
             .iter()
@@ -87,10 +85,10 @@ impl Rejected {
     }
 }
 
-/// The files that a script is made of, under their paths: itself first, then what it imports, each once.
+/// Returns the entry file followed by its transitive imports, each once.
 ///
 /// # Errors
-/// An import leads nowhere, out of the root or in a circle, or a limit is reached.
+/// Fails if an import is missing, outside the root or cyclic, or if a limit is exceeded.
 pub fn gather(
     entry: &str,
     files: &dyn Files,

@@ -1,13 +1,13 @@
-//! Paths of files as scripts write them: text with `/`, without a file system.
+//! Manipulates `/`-separated import paths without accessing a file system.
 //!
-//! Guarantees: a path is a list of names from the root; `.`, `..` and doubled slashes are gone.
+//! Resolved paths are relative to the root and contain no `.`, `..` or repeated slashes.
 
-/// The folder of a path, empty for the root.
+/// Returns the directory of a path, or an empty string for the root.
 pub(super) fn folder(path: &str) -> &str {
     path.rsplit_once('/').map_or("", |(folder, _)| folder)
 }
 
-/// The path without `.`, `..`, empty names and `\`; what would lead out of the root stays at the root.
+/// Normalizes a path: removes `.`, `..` and empty components, and treats `\` as `/`. A `..` at the root is ignored.
 #[must_use]
 pub fn normal(path: &str) -> String {
     let mut names: Vec<&str> = Vec::new();
@@ -23,7 +23,7 @@ pub fn normal(path: &str) -> String {
     names.join("/")
 }
 
-/// Where `./x.js` or `../x.js` leads from a file; nothing where it leaves the root.
+/// Resolves a relative specifier from the file `from`. Returns `None` if it escapes the root.
 pub(super) fn join(from: &str, specifier: &str) -> Option<String> {
     let mut names: Vec<&str> = folder(from)
         .split('/')
@@ -41,8 +41,8 @@ pub(super) fn join(from: &str, specifier: &str) -> Option<String> {
     Some(names.join("/"))
 }
 
-/// The files that a path may mean which leads to none itself: the TypeScript behind the name that it will have in
-/// JavaScript, a script without its ending, the index of a folder. `troupe test` finds the same.
+/// Returns the fallbacks for a missing path: the TypeScript source of a JavaScript name, the path with an extension, or
+/// a directory index. `troupe test` resolves imports in the same way.
 pub(super) fn meant(path: &str) -> Vec<String> {
     for (ending, typed) in [(".js", ".ts"), (".mjs", ".mts")] {
         if let Some(stem) = path.strip_suffix(ending) {
@@ -59,7 +59,7 @@ pub(super) fn meant(path: &str) -> Vec<String> {
     files.chain(index).collect()
 }
 
-/// How a file writes the path of another: `./x.js`, `../lib/x.js`.
+/// Returns the specifier with which `from` imports `to`, such as `../lib/x.js`.
 pub(super) fn relative(from: &str, to: &str) -> String {
     let from: Vec<&str> = folder(from)
         .split('/')
@@ -76,7 +76,7 @@ pub(super) fn relative(from: &str, to: &str) -> String {
     begin + &to[shared..].join("/")
 }
 
-/// How many bytes of each path are the folder that all of them lie in, with its slash.
+/// Returns the length in bytes of the paths' common directory, including its trailing slash.
 pub(super) fn shared_folder<'p>(mut paths: impl Iterator<Item = &'p str>) -> usize {
     let Some(first) = paths.next() else { return 0 };
     let mut shared = folder(first);

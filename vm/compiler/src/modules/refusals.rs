@@ -1,7 +1,4 @@
-//! What is said of an import that leads to no file.
-//!
-//! Guarantees: each case has its own code and, where a file nearby could be meant, its path as it would be
-//! written in the script.
+//! Diagnostics for imports that cannot be resolved, with suggestions for similar files.
 
 use vm::codes;
 use vm::source::diagnostic::Diagnostic;
@@ -11,10 +8,10 @@ use super::path::{folder, join, relative};
 use super::{FileError, Files};
 use crate::syntax::Request;
 
-/// The endings of scripts.
+/// The file extensions of scripts.
 pub(super) const ENDINGS: &[&str] = &[".js", ".ts", ".mjs", ".mts"];
 
-/// An import of what is no path.
+/// Returns the error for a bare specifier, such as a package name.
 pub(super) fn bare(request: &Request, from: &str, files: &dyn Files) -> Diagnostic {
     let name = &request.specifier;
     let diagnostic = Diagnostic::error(
@@ -22,25 +19,25 @@ pub(super) fn bare(request: &Request, from: &str, files: &dyn Files) -> Diagnost
         request.span,
         format!("`{name}` is not a local file"),
     )
-    .with_note("a script may import other scripts by their paths, and \"troupe\"; packages are not installed");
+    .with_note("scripts can import only \"troupe\" and other scripts by relative path; packages are not supported");
     let written = format!("./{name}");
     match join(from, &written).and_then(|path| guess(&path, files)) {
-        Some(path) => diagnostic.with_hint(format!("write `{}`", relative(from, &path))),
-        None => diagnostic.with_hint("copy what you need into a file beside this one"),
+        Some(path) => diagnostic.with_hint(format!("did you mean `{}`?", relative(from, &path))),
+        None => diagnostic.with_hint("copy the code that you need into a local file"),
     }
 }
 
-/// An import that leaves the root.
+/// Returns the error for an import outside the root.
 pub(super) fn outside(request: &Request) -> Diagnostic {
     let message = format!(
-        "`{}` leads out of the folder of the scripts",
+        "`{}` is outside the script directory",
         request.specifier
     );
     Diagnostic::error(codes::IMPORT_OUTSIDE, request.span, message)
-        .with_hint("move the file into the folder, or run the command in a folder that holds both")
+        .with_hint("move the file into that directory, or run the command from a directory that contains both files")
 }
 
-/// A file that is not there, or cannot be read.
+/// Returns the error for a missing or unreadable file.
 pub(super) fn unread(
     request: &Request,
     error: &FileError,
@@ -54,47 +51,47 @@ pub(super) fn unread(
         FileError::NotText => Diagnostic::error(
             codes::IMPORT_NOT_TEXT,
             request.span,
-            format!("`{specifier}` is not UTF-8 text"),
+            format!("`{specifier}` is not valid UTF-8"),
         )
-        .with_hint("save the file as UTF-8; what is no script cannot be imported"),
+        .with_hint("save the file as UTF-8; only scripts can be imported"),
         FileError::Unreadable(why) => Diagnostic::error(
             codes::IMPORT_MISSING,
             request.span,
-            format!("`{specifier}` cannot be read: {why}"),
+            format!("cannot read `{specifier}`: {why}"),
         ),
         FileError::Missing => {
-            let message = format!("the file `{specifier}` is not there");
+            let message = format!("cannot find the file `{specifier}`");
             let diagnostic = Diagnostic::error(codes::IMPORT_MISSING, request.span, message);
             match guess(path, files) {
                 Some(found) => {
                     diagnostic.with_hint(format!("did you mean `{}`?", relative(from, &found)))
                 }
-                None => diagnostic.with_hint("paths begin at the file that imports: `./name.js`"),
+                None => diagnostic.with_hint("paths are relative to the importing file: `./name.js`"),
             }
         }
     }
 }
 
-/// A file that is no script.
+/// Returns the error for a file that is not a script.
 pub(super) fn no_script(request: &Request) -> Diagnostic {
     let message = format!("`{}` is not a script", request.specifier);
     let hint = if request.specifier.ends_with(".json") {
-        "make it a script: `export default { … }` in a file that ends in `.js`"
+        "convert it to a `.js` file that contains `export default { … }`"
     } else {
-        "scripts end in `.js`, `.mjs`, `.ts` or `.mts`"
+        "scripts must have the extension `.js`, `.mjs`, `.ts` or `.mts`"
     };
     Diagnostic::error(codes::IMPORT, request.span, message).with_hint(hint)
 }
 
-/// Imports that lead in a circle, each file with its path.
+/// Returns the error for an import cycle.
 pub(super) fn cycle(request: &Request, circle: &[&str]) -> Diagnostic {
-    let message = format!("these files import each other: {}", circle.join(" → "));
+    let message = format!("import cycle: {}", circle.join(" → "));
     Diagnostic::error(codes::IMPORT_CYCLE, request.span, message).with_hint(
-        "move what both need into a file of its own; for types alone write `import type`",
+        "move the shared code into a separate file, or use `import type` if only types are needed",
     )
 }
 
-/// The file that was most likely meant by a path that leads nowhere.
+/// Returns the existing script whose name is most similar to `path`.
 fn guess(path: &str, files: &dyn Files) -> Option<String> {
     let nearby = files.list(folder(path));
     let scripts: Vec<&str> = nearby

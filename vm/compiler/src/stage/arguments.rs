@@ -1,7 +1,6 @@
-//! Reading what a script gives to a function of the language.
+//! Reads and validates the arguments of script API calls.
 //!
-//! The functions of `commands` ask here. Objects and arrays of the heap are read once, when the call is
-//! made; refs may stand at any depth of a literal. What does not fit is refused with what is expected.
+//! Heap objects and arrays are read once, at the time of the call. Refs may appear at any depth of a literal.
 
 use vm::codes;
 use vm::data::Data;
@@ -29,11 +28,11 @@ pub(super) struct Arguments<'a, 's, 'm, 'p> {
     pub(super) span: Span,
 }
 
-/// Nesting of literals; deeper ones are refused.
+/// Maximum nesting depth of a literal.
 const LITERAL_DEPTH_MAX: u32 = 100;
 
 impl<'p> Arguments<'_, '_, '_, 'p> {
-    /// The argument at a place; `undefined` counts as left out.
+    /// Returns an argument, treating `undefined` as absent.
     pub(super) fn optional(&self, index: usize) -> Option<Value<'p>> {
         self.values
             .get(index)
@@ -41,25 +40,25 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
             .cloned()
     }
 
-    /// The argument at a place, which has to be there.
+    /// Returns a required argument. `what` describes it for the error message.
     pub(super) fn required(&self, index: usize, what: &str) -> Result<Value<'p>, Trap> {
         self.optional(index)
-            .ok_or_else(|| self.refuse(format!("`{}` needs {what}", self.name)))
+            .ok_or_else(|| self.refuse(format!("`{}` requires {what}", self.name)))
     }
 
-    /// A refusal of this call, with an example of one.
+    /// Returns an error for this call, with an example call as the hint.
     pub(super) fn refuse(&self, message: impl Into<String>) -> Trap {
         let mut diagnostic = Diagnostic::error(codes::BAD_ARGUMENT, self.span, message);
         diagnostic.hint = examples::command(self.name);
         Trap::refused(diagnostic)
     }
 
-    /// A refusal of this call that shows what to write.
+    /// Returns an error for this call with a custom hint.
     pub(super) fn refuse_with(&self, message: impl Into<String>, hint: impl Into<String>) -> Trap {
         Trap::refused(Diagnostic::error(codes::BAD_ARGUMENT, self.span, message).with_hint(hint))
     }
 
-    /// A value in words.
+    /// Describes a value for an error message.
     pub(super) fn describe(&self, value: &Value<'p>) -> String {
         match value {
             Value::Host(host) => noun(self.stage, *host),
@@ -68,12 +67,12 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
             Value::Closure(_) | Value::Native(_) => "a function".to_owned(),
             value => match value.as_data() {
                 Some(data) => vm::data::describe(&data),
-                None => "a value of the machine".to_owned(),
+                None => "an internal value".to_owned(),
             },
         }
     }
 
-    /// A function of the run stage, or a ref that resolves to one.
+    /// Reads a run-time function, or a ref that resolves to one.
     pub(super) fn function(&mut self, index: usize, what: &str) -> Result<Recipe, Trap> {
         let value = self.required(index, what)?;
         match &value {
@@ -82,14 +81,14 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
                 self.stage.tables.borrow_mut().function(*value, self.span),
             )),
             other => Err(self.refuse(format!(
-                "`{}` needs {what}, got {}",
+                "`{}` expects {what}, got {}",
                 self.name,
                 self.describe(other)
             ))),
         }
     }
 
-    /// An operand of any form: a constant, a ref, an address, or a literal with such parts.
+    /// Converts a constant, ref, address or literal to an operand.
     pub(super) fn operand(&mut self, value: &Value<'p>) -> Result<Recipe, Trap> {
         self.recipe(value, LITERAL_DEPTH_MAX)
     }
@@ -97,7 +96,7 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
     fn recipe(&mut self, value: &Value<'p>, depth: u32) -> Result<Recipe, Trap> {
         let Some(depth) = depth.checked_sub(1) else {
             return Err(self.refuse(format!(
-                "a value given to `{}` contains itself or nests too deep",
+                "a value passed to `{}` is cyclic or too deeply nested",
                 self.name
             )));
         };
@@ -140,7 +139,7 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
             other => match other.as_data() {
                 Some(data) => Ok(Recipe::Constant(data)),
                 None => Err(self.refuse(format!(
-                    "`{}` cannot take {}",
+                    "`{}` does not accept {}",
                     self.name,
                     self.describe(other)
                 ))),
@@ -152,8 +151,8 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
         match Kind::of(host) {
             Some(Kind::Ref | Kind::Place | Kind::Worker) => Ok(Recipe::Host(host)),
             Some(Kind::Command) => Err(self.refuse_with(
-                format!("`{}` got a command where it takes a value", self.name),
-                "a command has no result: put it before this one in a sequence",
+                format!("`{}` expects a value, got a command", self.name),
+                "commands have no result; put it before this command in a sequence",
             )),
             Some(Kind::Item) => Err(Trap::refused(refusals::misuse(
                 self.stage,
@@ -162,7 +161,7 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
                 self.span,
             ))),
             _ => Err(self.refuse(format!(
-                "`{}` cannot take {}",
+                "`{}` does not accept {}",
                 self.name,
                 noun(self.stage, host)
             ))),
@@ -170,7 +169,7 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
     }
 }
 
-/// An array of constants is a constant.
+/// Folds an array of constants into one constant.
 fn constant_array<'p>(
     items: Vec<Recipe>,
     arguments: &Arguments<'_, '_, '_, 'p>,
@@ -190,7 +189,7 @@ fn constant_array<'p>(
         .map_err(|error| arguments.refuse(error.to_string()))
 }
 
-/// An object of constants is a constant.
+/// Folds an object of constants into one constant.
 fn constant_object<'p>(
     pairs: Vec<(Text, Recipe)>,
     arguments: &Arguments<'_, '_, '_, 'p>,

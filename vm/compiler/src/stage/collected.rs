@@ -1,31 +1,30 @@
-//! The errors of one build, several at once.
+//! Collects the errors of a build so that several can be reported at once.
 //!
-//! Before: expansion, freezing and lowering, which go on behind an error where what follows has nothing to
-//! do with it. Guarantees: in the order of the source, each once; a limit that is reached ends the build.
+//! Errors are deduplicated and sorted by source position. Exceeding a limit aborts the build.
 
 use vm::source::diagnostic::Diagnostic;
 
-/// Errors after which nothing more is looked for.
+/// Number of errors at which the build is aborted.
 const ERRORS_MAX: usize = 20;
 
-/// Errors so far.
+/// The errors reported so far.
 #[derive(Debug, Default)]
 pub(super) struct Collected(Vec<Diagnostic>);
 
-/// Whether nothing can be said of what follows an error: what a limit stopped would stop again.
+/// Returns whether an error aborts the build. After a limit is exceeded, later steps would exceed it too.
 pub(super) fn ends(error: &Diagnostic) -> bool {
     error.code.code.starts_with("E04")
 }
 
 impl Collected {
-    /// Adds an error.
+    /// Adds an error unless it is a duplicate.
     pub(super) fn add(&mut self, error: Diagnostic) {
         if !self.0.contains(&error) {
             self.0.push(error);
         }
     }
 
-    /// Keeps an error, so that the build goes on; gives it back where it has to end.
+    /// Records an error so that the build can continue, or returns it if the build must abort.
     pub(super) fn keep(&mut self, error: Box<Diagnostic>) -> Result<(), Box<Diagnostic>> {
         if ends(&error) || self.0.len() + 1 >= ERRORS_MAX {
             return Err(error);
@@ -34,18 +33,17 @@ impl Collected {
         Ok(())
     }
 
-    /// With a last error.
+    /// Adds a final error.
     pub(super) fn and(mut self, last: Diagnostic) -> Collected {
         self.add(last);
         self
     }
 
-    /// Whether there is none.
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// All of them in the order of the source.
+    /// Returns the errors in source order.
     pub(super) fn sorted(mut self) -> Vec<Diagnostic> {
         self.0.sort_by_key(|error| error.span);
         self.0

@@ -1,7 +1,6 @@
-//! Traps of the build stage as diagnostics.
+//! Converts build-stage traps to diagnostics.
 //!
-//! A refusal keeps its place and rewrite; a thrown error points at the line that threw, with the calls
-//! that led there.
+//! A validation error keeps its span and hint. A thrown error points to the line that threw and to its callers.
 
 use vm::codes::{self, ErrorCode};
 use vm::error::{Trap, TrapKind};
@@ -9,34 +8,35 @@ use vm::machine::Machine;
 use vm::source::Span;
 use vm::source::diagnostic::Diagnostic;
 
-/// How many callers of a failing line are shown.
+/// Maximum number of callers shown.
 const CALLERS_MAX: usize = 3;
 
-/// The machine names the limits of a turn; the build stage has the same under a setting of its own.
+/// Adapts a VM limit message, which refers to turns, to the build stage and its own settings.
 fn for_build_stage(message: &str) -> String {
     message
         .replace("setting `limits.", "setting `build.run.")
-        .replace(" in one turn (", " while the script is deployed (")
+        .replace(" in one turn (", " at deploy time (")
 }
 
-/// What to write where the build stage came to a limit.
+/// Returns the hint for a limit that the build stage exceeded.
 fn hint_of_limit(code: ErrorCode) -> Option<&'static str> {
     if code == codes::LIMIT_INSTRUCTIONS {
         Some(
-            "end the loop; what a running worker computes stands in its functions: `withState(() => …, …)`, `computeState([], () => …)`",
+            "make sure that the loop ends, or move the computation to run time: `withState(() => …, …)`, \
+             `computeState([], () => …)`",
         )
     } else if code == codes::LIMIT_MEMORY {
         Some(
-            "make less of it here: a table is made by a running worker with `withState(() => …, …)`, or sent to it",
+            "create large data at run time with `withState(() => …, …)`, or send it to the worker",
         )
     } else if code == codes::LIMIT_CALL_DEPTH {
-        Some("end the recursion, or write it as a loop: `for (const item of items) …`")
+        Some("make sure that the recursion ends, or use a loop: `for (const item of items) …`")
     } else {
         None
     }
 }
 
-/// What a trap of the build stage means to whoever wrote the script.
+/// Converts a trap to a diagnostic.
 pub(super) fn diagnostic(machine: &mut Machine<'_>, trap: Trap) -> Diagnostic {
     let data = *trap.0;
     let places = data
@@ -55,7 +55,7 @@ pub(super) fn diagnostic(machine: &mut Machine<'_>, trap: Trap) -> Diagnostic {
         TrapKind::Throw => {
             let message = machine.script_error(Trap::thrown()).message;
             Diagnostic::error(codes::BUILD_THREW, span, message)
-                .with_note("this code runs once, when the script is deployed")
+                .with_note("this code runs once, at deploy time")
         }
     };
     let callers = places

@@ -1,6 +1,6 @@
-//! What to write where an argument or option is wrong and nothing better is known: an example of each.
+//! Examples of each command and option, used as default hints for invalid arguments.
 
-/// A call of each command.
+/// An example call of each command.
 const COMMANDS: &[(&str, &str)] = &[
     (
         "attempt",
@@ -51,7 +51,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ("worker", "worker('Account', 'ann')"),
 ];
 
-/// A value of each option.
+/// An example value of each option.
 const OPTIONS: &[(&str, &str)] = &[
     ("as", "as: 'balance'"),
     ("attempts", "attempts: 5"),
@@ -91,12 +91,12 @@ fn of(table: &[(&str, &'static str)], name: &str) -> Option<String> {
         .map(|(_, example)| format!("for example `{example}`"))
 }
 
-/// A call of a command.
+/// Returns the example hint for a command.
 pub(super) fn command(name: &str) -> Option<String> {
     of(COMMANDS, name)
 }
 
-/// An option with a value.
+/// Returns the example hint for an option.
 pub(super) fn option(name: &str) -> Option<String> {
     of(OPTIONS, name)
 }
@@ -107,7 +107,7 @@ mod tests {
     use crate::compile;
     use vm::{BuildLimits, Source};
 
-    /// What examples leave out, so that they stand in a worker.
+    /// A script that defines the names used by the examples.
     const AROUND: &str = "export const Exposure = reactive((get, who) => get(clock(1000)))
         const Worker = act(self => noop())
         export const Test = act((self, { fail }) => withState(() => ({ items: [1] }), state => withState(() => 0, count =>

@@ -1,7 +1,6 @@
-//! The host of the build stage: gives the names of the language their values and takes their calls.
+//! The VM host for the build stage: provides the script API and handles calls to it.
 //!
-//! The machine asks it while the module and its factories are evaluated. Commands are recorded, not
-//! run. Time and chance do not exist here.
+//! Commands are recorded, not executed. Time and randomness are unavailable.
 
 use vm::codes;
 use vm::data::value::{HostRef, Value};
@@ -20,8 +19,8 @@ use super::{Stage, place};
 use crate::tree::Others;
 
 impl<'p> Stage<'_, 'p> {
-    /// What stands in for the result of a function of the language that refused its arguments, so that
-    /// the code behind it is looked at too. The error is kept; where it ends the build it goes on.
+    /// Records a failed API call and returns a placeholder, so that the following code is checked too. Fatal errors are
+    /// propagated.
     fn stand_in(&self, name: &str, trap: Trap, span: Span) -> Result<Value<'p>, Trap> {
         if matches!(name, "act" | "reactive") {
             return Err(trap);
@@ -33,7 +32,7 @@ impl<'p> Stage<'_, 'p> {
                 tables.reference(RefSpec::Config)
             }
             "worker" | "sender" => tables.place(PlaceSpec::Myself),
-            // Its message stays in scope for what comes behind.
+            // Keep the message in scope for the following commands.
             "waitFor" => {
                 let predicate = Recipe::Constant(Data::Null);
                 let wait = Action::WaitFor(WaitSpec {
@@ -58,7 +57,7 @@ impl<'p> Host<'p> for Stage<'_, 'p> {
             .ok_or_else(|| {
                 Trap::fatal(
                     codes::UNKNOWN_NAME,
-                    format!("the name `{name}` is not part of the language"),
+                    format!("`{name}` is not part of the script API"),
                 )
             })
     }
@@ -158,14 +157,16 @@ impl<'p> Host<'p> for Stage<'_, 'p> {
     fn now_ms(&self) -> Result<f64, Trap> {
         Err(Trap::fatal(
             codes::STAGE,
-            "there is no time when a script is deployed: read it in a function that runs later, for example `withState(() => Date.now(), …)`",
+            "the current time is not available at deploy time; read it in a run-time function, for example \
+             `withState(() => Date.now(), …)`",
         ))
     }
 
     fn random_bits(&self) -> Result<u64, Trap> {
         Err(Trap::fatal(
             codes::STAGE,
-            "there is no randomness when a script is deployed: use it in a function that runs later, for example `withState(() => Math.random(), …)`",
+            "randomness is not available at deploy time; use it in a run-time function, for example `withState(() \
+             => Math.random(), …)`",
         ))
     }
 

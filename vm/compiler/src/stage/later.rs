@@ -1,8 +1,8 @@
-//! Functions that run later: what they may not use, seen before a worker runs.
+//! Checks at deploy time that run-time functions use no build-stage features.
 //!
-//! A command cannot be made inside a predicate or updater, and the shorthand `…Handle` means nothing
-//! there; a reactive function has no time and no chance. Only the functions given to commands are looked at, with those inside them; what they reach
-//! through captured values is found when it runs.
+//! Predicates and updaters cannot create commands or use the `…Handle` shorthand, and reactive functions cannot use
+//! time or randomness. Only functions passed to commands and those nested in them are checked. Violations in captured
+//! functions are detected at run time.
 
 use vm::bytecode::Instruction;
 use vm::codes;
@@ -15,20 +15,20 @@ use vm::turn::RUN_STAGE_NAMES;
 
 use super::refusals::kept_hint;
 
-/// Built-ins that a reactive function may not use, with what to write instead.
+/// Built-ins that reactive functions cannot use, with alternatives.
 const IMPURE: &[(&str, &str)] = &[
-    ("Date.now", "read `get(clock(1000))`"),
-    ("now", "read `get(clock(1000))`"),
-    ("new Date", "read `new Date(get(clock(1000)))`"),
+    ("Date.now", "use `get(clock(1000))`"),
+    ("now", "use `get(clock(1000))`"),
+    ("new Date", "use `new Date(get(clock(1000)))`"),
     (
         "Math.random",
-        "keep a random number in the state of a worker and read that",
+        "store a random number in a worker's state and read it from there",
     ),
-    ("uuid", "keep an id in the state of a worker and read that"),
+    ("uuid", "store an id in a worker's state and read it from there"),
 ];
 
-/// Refuses a function of the run stage that makes commands or uses the shorthand, and a reactive one that uses time
-/// or chance of its own.
+/// Fails if a run-time function creates commands or uses the shorthand, or if a reactive function uses time or
+/// randomness.
 pub(super) fn check<'p>(
     machine: &Machine<'p>,
     function: &Value<'p>,
@@ -64,21 +64,21 @@ pub(super) fn check<'p>(
     Ok(())
 }
 
-/// What is said of a name that only the build stage has.
+/// Returns an error if a script API name is available only in the build stage.
 fn command<'p>(machine: &Machine<'p>, name: u32) -> Option<Diagnostic> {
     let name = machine.code.ambients.get(name as usize);
     let name = name.map(ToString::to_string).unwrap_or_default();
     if RUN_STAGE_NAMES.contains(&name.as_str()) {
         return None;
     }
-    let message = format!("`{name}` is used by a function that runs later");
+    let message = format!("`{name}` cannot be used in a run-time function");
     let diagnostic = Diagnostic::error(codes::STAGE, Span::default(), message);
     Some(
         diagnostic
             .with_note(
-                "commands and refs are made when the script is deployed, not by a running worker",
+                "commands and refs are created at deploy time, not by a running worker",
             )
-            .with_hint("branch with `whenState` or `when`, and make the command there"),
+            .with_hint("branch with `whenState` or `when`, and put the command in a branch"),
     )
 }
 
@@ -86,16 +86,16 @@ fn shorthand<'p>(machine: &Machine<'p>, key: u32) -> Diagnostic {
     let name = machine.code.keys.get(key as usize);
     let name = name.map(ToString::to_string).unwrap_or_default();
     let short = name.strip_suffix("Handle").unwrap_or(&name);
-    let message = format!("the handle `{name}` is used by a function that runs later");
+    let message = format!("the handle `{name}` cannot be captured by a run-time function");
     Diagnostic::error(codes::REF_CAPTURED, Span::default(), message)
-        .with_note("it stands for a value that exists only in a running worker")
+        .with_note("its value exists only in a running worker")
         .with_hint(kept_hint(&name, short))
 }
 
 fn impure<'p>(machine: &Machine<'p>, native: u32, arguments: u16) -> Option<Diagnostic> {
     let native = machine.code.natives.get(native as usize)?;
     let (name, hint) = IMPURE.iter().find(|(impure, _)| impure == native)?;
-    // A date of a number or text is the same each time.
+    // A date constructed from arguments is deterministic.
     if *name == "new Date" && arguments > 0 {
         return None;
     }
@@ -105,6 +105,6 @@ fn impure<'p>(machine: &Machine<'p>, native: u32, arguments: u16) -> Option<Diag
         "time"
     };
     let message =
-        format!("`{name}` is used by a reactive function, which has no {what} of its own");
+        format!("cannot use `{name}` in a reactive function, which has no direct access to {what}");
     Some(Diagnostic::error(codes::IMPURE, Span::default(), message).with_hint(*hint))
 }

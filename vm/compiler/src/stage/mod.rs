@@ -1,7 +1,6 @@
-//! The build stage: evaluates a module once and makes a program of its workers.
+//! The build stage: evaluates a compiled module once and turns its workers into a program.
 //!
-//! The compiler comes before it, lowering and the program after it. Everything that a script does wrong
-//! with commands, refs and handles is refused here, with the place and the rewrite.
+//! Misuse of commands, refs and handles is reported here, with a source location and a suggested fix.
 
 mod arguments;
 mod collected;
@@ -43,14 +42,14 @@ use collected::Collected;
 use expand::Expander;
 use tables::{Tables, WorkerSpec};
 
-/// A program and what could be better in its source.
+/// A compiled program and its lints.
 #[derive(Clone, Debug)]
 pub struct Compiled {
     /// The program.
     pub program: Program,
-    /// Lints, in the order of the files.
+    /// The lints, in file order.
     pub lints: Vec<Diagnostic>,
-    /// The files of the program under the paths that they were read from.
+    /// The program's files, named by the paths that they were read from.
     pub sources: Sources,
 }
 
@@ -59,14 +58,13 @@ struct Stage<'s, 'p> {
     sources: &'s Sources,
     tables: RefCell<Tables<'p>>,
     lints: RefCell<Vec<Diagnostic>>,
-    /// Errors behind which the build went on.
+    /// Errors that the build has recovered from.
     errors: RefCell<Collected>,
-    /// Whether the module has been evaluated: from then on no worker can be added.
+    /// Set once the module has been evaluated. No workers can be added after that.
     sealed: Cell<bool>,
 }
 
 impl<'s, 'p> Stage<'s, 'p> {
-    /// Empty tables.
     fn new(sources: &'s Sources) -> Stage<'s, 'p> {
         Stage {
             sources,
@@ -77,12 +75,11 @@ impl<'s, 'p> Stage<'s, 'p> {
         }
     }
 
-    /// Keeps a lint.
     fn add_lint(&self, lint: Diagnostic) {
         self.lints.borrow_mut().push(lint);
     }
 
-    /// Keeps a refusal, so that what follows is looked at too; gives back what ends the build.
+    /// Records a validation error so that the build can continue. Returns traps that abort the build.
     fn keep(&self, trap: Trap) -> Result<(), Trap> {
         let data = *trap.0;
         match data.kind {
@@ -94,13 +91,13 @@ impl<'s, 'p> Stage<'s, 'p> {
         }
     }
 
-    /// The text at a place.
+    /// Returns the source text of a span.
     fn text(&self, span: Span) -> &'s str {
         self.sources.slice(span)
     }
 }
 
-/// The place in the source of what the machine does now.
+/// Returns the source span of the VM's current instruction.
 fn place<'p>(machine: &Machine<'p>) -> Span {
     if let Some(focus) = machine.focus {
         return focus;
@@ -112,19 +109,18 @@ fn place<'p>(machine: &Machine<'p>) -> Span {
     machine.code.function(*function).place(*instruction)
 }
 
-/// Compiles one file that imports no other: parses it, evaluates it, and makes a program of its workers. Errors
-/// are in the order of the source; nothing of the module runs as a worker.
+/// Compiles a single file that imports no other files. No worker is run. Errors are returned in source order.
 pub fn compile(source: &Source, limits: &BuildLimits) -> Result<Compiled, Vec<Diagnostic>> {
     let alone = BTreeMap::from([(source.name.clone(), source.text.clone())]);
     let made = compile_files(&source.name, &alone, limits);
     made.map_err(|rejected| rejected.diagnostics)
 }
 
-/// Compiles a file and what it imports to one program. Its workers are those that the entry exports. Files are
-/// named by their paths from the folder that all of them lie in.
+/// Compiles a file and its imports into one program that exports the entry file's workers. File names in the program
+/// are relative to the files' common directory.
 ///
 /// # Errors
-/// What is wrong, in the order of the files, with the files that it is wrong in.
+/// Returns the diagnostics in file order, with the files that they refer to.
 pub fn compile_files(
     entry: &str,
     files: &dyn Files,
@@ -194,8 +190,8 @@ fn build(
 
 type Evaluated = Result<(Vec<WorkerDefinition>, Vec<Data>), Collected>;
 
-/// Runs the module, then the factories of its workers, then freezes what their functions captured.
-/// An error does not hide those that have nothing to do with it.
+/// Evaluates the module, expands its workers, and freezes the values that their functions captured. Independent errors
+/// are all reported.
 fn evaluate<'p>(
     module: &'p Module,
     stage: &'p Stage<'_, 'p>,
@@ -214,7 +210,7 @@ fn evaluate<'p>(
         wrong.into_iter().for_each(|error| errors.add(error));
     }
     let functions = freeze_functions(&mut machine, stage, &mut errors);
-    // Trees name functions by their places: without all of them there is nothing to define.
+    // Trees refer to functions by index, so lowering needs all of them.
     if !errors.is_empty() {
         return Err(errors);
     }
@@ -232,7 +228,7 @@ fn evaluate<'p>(
     }
 }
 
-/// The text of a function of the script.
+/// Returns the source span of a script function.
 fn function_span<'p>(machine: &Machine<'p>, function: &Value<'p>) -> Option<Span> {
     let index = match function {
         Value::Closure(id) => machine.heap.closure(*id).function(),
@@ -242,7 +238,7 @@ fn function_span<'p>(machine: &Machine<'p>, function: &Value<'p>) -> Option<Span
     Some(machine.code.function(index).span)
 }
 
-/// Lints over what all workers do.
+/// Runs the lints on the trees of all workers.
 fn lint_trees<'p>(
     machine: &Machine<'p>,
     stage: &Stage<'_, 'p>,
@@ -272,7 +268,7 @@ fn lint_trees<'p>(
 
 type Trees<'p> = (Vec<WorkerSpec<'p>>, Vec<Command>);
 
-/// The workers of a module with their trees.
+/// Evaluates the module and returns its workers with their trees.
 fn expand_all<'p>(
     machine: &mut Machine<'p>,
     module: &Module,
@@ -298,7 +294,7 @@ fn expand_all<'p>(
     Ok((specs, trees))
 }
 
-/// Makes data of the functions of the run stage, with the last values of what they captured.
+/// Freezes the run-time functions with the final values of their captured variables.
 fn freeze_functions<'p>(
     machine: &mut Machine<'p>,
     stage: &Stage<'_, 'p>,
@@ -370,21 +366,22 @@ fn refused_tree<'p>(stage: &Stage<'_, 'p>, error: &LowerError) -> Diagnostic {
     let (span, what) = match error {
         LowerError::HandleOutside { span, .. } => (
             *span,
-            "a handle is used outside the block that it belongs to",
+            "a handle is used outside the block that declares it",
         ),
         LowerError::LabelOutside { span, .. } => (
             *span,
-            "this leaves or repeats a sequence or loop that does not enclose it",
+            "cannot jump to a sequence or loop that does not enclose this command",
         ),
         LowerError::SagaOutside { span } => {
-            let what = "`compensate` records an undo, and no saga is around it";
+            let what = "`compensate` is used outside a saga";
             return Diagnostic::error(codes::OUTSIDE_BLOCK, *span, what)
-                .with_hint("put it into a `saga`; in an undo, into a saga of its own");
+                .with_hint("wrap it in `saga`; inside an undo, it needs its own saga");
         }
         LowerError::LeavesUndo { span } => {
-            let what = "an undo cannot leave or repeat what is around it";
+            let what = "an undo cannot jump to an enclosing sequence or loop";
             return Diagnostic::error(codes::OUTSIDE_BLOCK, *span, what).with_hint(
-                "it runs when its saga fails: end the undo itself, with a sequence of its own",
+                "an undo runs after its saga has failed; to exit it early, use `done()` of a sequence inside the \
+                 undo",
             );
         }
     };
@@ -404,7 +401,7 @@ fn refused_program(error: ProgramError, everything: Span, limits: &BuildLimits) 
     Diagnostic::error(codes::LIMIT_PROGRAM, everything, message)
 }
 
-/// Commands that no tree contains: they never run.
+/// Returns a lint for each command that is not part of any tree.
 fn unused_commands<'p>(tables: &Tables<'p>) -> Vec<Diagnostic> {
     let mut spans: Vec<(Span, bool)> = tables
         .commands
@@ -418,7 +415,7 @@ fn unused_commands<'p>(tables: &Tables<'p>) -> Vec<Diagnostic> {
             let lint = Diagnostic::lint(
                 codes::COMMAND_UNUSED,
                 group[0].0,
-                "this command is made and never used",
+                "this command is created but never used",
             )
             .with_hint("return it, or put it into a sequence");
             unused.push(lint);

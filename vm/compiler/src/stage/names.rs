@@ -1,11 +1,9 @@
-//! The names of the language, and what is said about those that are not there yet.
-//!
-//! The compiler asks for each free identifier; the build stage gives the names their values.
+//! The global names of the script API, and hints for names that must come from a parameter.
 
 use crate::functions::Names;
 use crate::syntax::HELPERS;
 
-/// Names that stand for a function of the build stage.
+/// The global functions of the script API.
 pub(super) const AMBIENT: &[&str] = &[
     "act",
     "sequence",
@@ -40,7 +38,7 @@ pub(super) const AMBIENT: &[&str] = &[
     "cancel",
 ];
 
-/// The names of the language, for the compiler.
+/// Resolves script API names for the bytecode compiler.
 pub(super) struct Language;
 
 impl Names for Language {
@@ -55,21 +53,21 @@ impl Names for Language {
     fn hint(&self, name: &str) -> Option<String> {
         if HELPERS.contains(&name) {
             return Some(format!(
-                "take it from the second parameter of `act`: `act((self, {{ {name} }}) => …)`"
+                "destructure it from the worker function's second parameter: `act((self, {{ {name} }}) => …)`"
             ));
         }
         if name == "get" {
             return Some(
-                "take it from the first parameter of `reactive`: `reactive((get, user) => …)`"
+                "declare it as the reactive function's first parameter: `reactive((get, user) => …)`"
                     .to_owned(),
             );
         }
         if name == "done" {
             return Some(
-                "take it from the parameter of `sequence`: `sequence(({ done }) => […])`"
+                "destructure it from the parameter of the sequence's function: `sequence(({ done }) => […])`"
                     .to_owned(),
             );
         }
-        (name == "self").then(|| "it is the first parameter of `act`: `act(self => …)`".to_owned())
+        (name == "self").then(|| "declare it as the worker function's first parameter: `act(self => …)`".to_owned())
     }
 }

@@ -1,7 +1,6 @@
-//! Reading the options that a script gives to a function of the language, and refusing what it gives beyond.
+//! Reads the options objects of script API calls, and rejects unknown options and extra arguments.
 //!
-//! The functions of `commands` ask here. Guarantees: a wrong option does not hide the next: each is told at its
-//! place, and reading goes on.
+//! Each invalid option is reported at its own location, and reading continues with the next.
 
 use vm::codes;
 use vm::data::Data;
@@ -13,17 +12,17 @@ use vm::text::closest;
 use super::arguments::Arguments;
 use super::{examples, places};
 
-/// Names of options with what they were given.
+/// Option names and their values.
 pub(super) type Given<'p> = Vec<(String, Value<'p>)>;
 
 impl<'p> Arguments<'_, '_, '_, 'p> {
-    /// Goes on behind a refusal, which is kept; gives back what ends the build.
+    /// Records a validation error and continues. Returns traps that abort the build.
     pub(super) fn go_on(&self, read: Result<(), Trap>) -> Result<(), Trap> {
         read.or_else(|trap| self.stage.keep(trap))
     }
 
-    /// Refuses what a call has behind the last argument that its function takes. What another built-in adds, as
-    /// `[100, 200].map(delay)` does, is nobody's mistake.
+    /// Reports arguments beyond the first `max`. Arguments added by a built-in, as in `[100, 200].map(delay)`, are
+    /// ignored.
     pub(super) fn refuse_surplus(&self, taken: usize) -> Result<(), Trap> {
         let given = self.values.iter().rposition(|value| !value.is_undefined());
         if given.is_none_or(|last| last < taken) {
@@ -34,21 +33,21 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
             return Ok(());
         };
         let takes = match taken {
-            0 => "no argument".to_owned(),
+            0 => "no arguments".to_owned(),
             1 => "one argument".to_owned(),
-            more => format!("{more} arguments at most"),
+            more => format!("at most {more} arguments"),
         };
-        let message = format!("`{}` takes {takes}: nothing would come of this", self.name);
+        let message = format!("unexpected argument: `{}` takes {takes}", self.name);
         let mut diagnostic = Diagnostic::error(codes::BAD_ARGUMENT, span, message);
         diagnostic.hint = examples::command(self.name);
         self.stage.keep(Trap::refused(diagnostic))
     }
 
-    /// The properties of an options object that are known; each other one is refused, and reading goes on.
+    /// Returns the known properties of an options object and reports the others.
     pub(super) fn options(&mut self, value: &Value<'p>, known: &[&str]) -> Result<Given<'p>, Trap> {
         let Some(pairs) = self.properties(value)? else {
             let message = format!(
-                "`{}` takes its options as an object, got {}",
+                "`{}` expects an options object, got {}",
                 self.name,
                 self.describe(value)
             );
@@ -59,7 +58,7 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
         self.known(pairs, known)
     }
 
-    /// The parts of an option that is an object itself, as `restart` is.
+    /// Returns the known properties of a nested options object such as `restart`.
     pub(super) fn parts(
         &mut self,
         option: &str,
@@ -75,7 +74,7 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
         }
     }
 
-    /// The parts of an option that is an object whose names are the script's own.
+    /// Returns the properties of an option whose names are chosen by the script.
     pub(super) fn named(
         &mut self,
         option: &str,
@@ -104,10 +103,10 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
             .map(|guess| format!("did you mean `{guess}`? "))
             .unwrap_or_default();
         let diagnostic = Diagnostic::error(codes::BAD_OPTION, span, message);
-        Trap::refused(diagnostic.with_hint(format!("{guess}the options are {}", list(known))))
+        Trap::refused(diagnostic.with_hint(format!("{guess}valid options are {}", list(known))))
     }
 
-    /// The properties of an object, in order; none where the value is no object.
+    /// Returns an object's properties in order, or `None` if the value is not an object.
     fn properties(&mut self, value: &Value<'p>) -> Result<Option<Given<'p>>, Trap> {
         Ok(match value {
             Value::Object(id) => {
@@ -130,16 +129,16 @@ impl<'p> Arguments<'_, '_, '_, 'p> {
         })
     }
 
-    /// A refusal of an option's value.
+    /// Returns the error for an invalid option value.
     pub(super) fn bad_option(&self, option: &str, expected: &str, got: &Value<'p>) -> Trap {
         let message = format!(
-            "the option `{option}` has to be {expected}, got {}",
+            "the option `{option}` must be {expected}, got {}",
             self.describe(got)
         );
         self.refuse_option(option, message, examples::option(option))
     }
 
-    /// A refusal at the place of an option.
+    /// Returns an error that points at an option's value.
     pub(super) fn refuse_option(
         &self,
         option: &str,

@@ -1,7 +1,7 @@
-//! Where an option or an argument of a call stands in the text.
+//! Finds the source spans of a call's options and arguments, for error messages.
 //!
-//! Asked only for errors: the build stage knows the places of calls alone, so the file is parsed again. An option
-//! that comes from a variable has the place of its call.
+//! The build stage knows only the spans of whole calls, so the file is parsed again. An option that comes from a
+//! variable is reported at its call.
 
 use oxc_ast::AstKind;
 use oxc_ast::ast::{Argument, CallExpression, Expression, ObjectExpression, ObjectPropertyKind};
@@ -10,14 +10,14 @@ use vm::source::{Lookup, Sources, Span};
 
 use crate::syntax::parsed;
 
-/// The places of an option: of its name, and of its value.
+/// The spans of an option's name and value.
 #[derive(Clone, Copy)]
 pub(super) struct Place {
     pub(super) name: Span,
     pub(super) value: Span,
 }
 
-/// Where a call has an option, at any depth of the objects that it is given.
+/// Finds an option at any depth of a call's object literal arguments.
 pub(super) fn option(sources: &Sources, call: Span, option: &str) -> Option<Place> {
     let mut found = None;
     with_call(sources, call, |call, base| {
@@ -43,8 +43,8 @@ pub(super) fn option(sources: &Sources, call: Span, option: &str) -> Option<Plac
     found
 }
 
-/// Where a call of a function of the language has the arguments from a place on; none where the function is called by
-/// another, as `map` does.
+/// Returns the span of the arguments from index `at` onward. Returns `None` for an indirect call, such as through
+/// `map`.
 pub(super) fn argument(sources: &Sources, call: Span, (name, at): (&str, usize)) -> Option<Span> {
     let mut found = None;
     with_call(sources, call, |call, base| {
@@ -63,7 +63,7 @@ pub(super) fn argument(sources: &Sources, call: Span, (name, at): (&str, usize))
     found
 }
 
-/// Looks at a call in the text, with the offset of its file.
+/// Passes the call at a span and the base offset of its file to `visit`.
 fn with_call(sources: &Sources, call: Span, look: impl FnOnce(&CallExpression<'_>, u32)) {
     let Some((source, base)) = sources.around(call.start) else {
         return;

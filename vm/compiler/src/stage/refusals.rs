@@ -1,6 +1,6 @@
-//! What is said when a script uses a command, ref or address as if it were a value.
+//! Diagnostics for a command, ref or address that is used as an ordinary value.
 //!
-//! Each refusal shows what to write instead, made from the script's own words where they are simple.
+//! Hints reuse the script's own variable names if the expression is simple.
 
 use vm::codes;
 use vm::data::value::HostRef;
@@ -13,10 +13,11 @@ use super::tables::{Kind, RefSpec};
 use crate::stage::Stage;
 use crate::syntax::parameter_for;
 
-/// What to write where the place of an item is wanted.
-pub(super) const PLACES: &str = "where the place matters, make pairs of the items: `forEach(readState(list, l => [...l.entries()]), entry => …)`";
+/// The hint for a `forEach` callback that expects an index.
+pub(super) const PLACES: &str = "if you need the index, iterate over entries: `forEach(readState(list, l => \
+                         [...l.entries()]), entry => …)`";
 
-/// The refusal of a use of a build-stage value.
+/// Returns the error for an invalid use of a build-stage value.
 pub(super) fn misuse<'p>(
     stage: &Stage<'_, 'p>,
     value: HostRef,
@@ -25,53 +26,53 @@ pub(super) fn misuse<'p>(
 ) -> Diagnostic {
     let what = noun(stage, value);
     let (code, did) = match misuse {
-        Misuse::Call => (codes::HOST_MISUSE, "is called".to_owned()),
+        Misuse::Call => (codes::HOST_MISUSE, "cannot be called".to_owned()),
         Misuse::Property(key) => (
             codes::HOST_MISUSE,
-            format!("has no property `{key}` when the script is deployed"),
+            format!("has no property `{key}` at deploy time"),
         ),
         Misuse::Element => (
             codes::HOST_MISUSE,
-            "has no elements when the script is deployed".to_owned(),
+            "cannot be indexed at deploy time".to_owned(),
         ),
-        Misuse::Write => (codes::HOST_MISUSE, "cannot be written to".to_owned()),
+        Misuse::Write => (codes::HOST_MISUSE, "cannot be modified".to_owned()),
         Misuse::Delete => (codes::HOST_MISUSE, "has no properties to delete".to_owned()),
         Misuse::Operator(operator) => {
-            (codes::HOST_MISUSE, format!("is an operand of `{operator}`"))
+            (codes::HOST_MISUSE, format!("cannot be an operand of `{operator}`"))
         }
-        Misuse::Condition => (codes::HOST_MISUSE, "is a condition".to_owned()),
-        Misuse::Template => (codes::HOST_MISUSE, "is made into text".to_owned()),
-        Misuse::Spread => (codes::HOST_MISUSE, "is spread or taken apart".to_owned()),
-        Misuse::Argument(native) => (codes::HOST_MISUSE, format!("is given to `{native}`")),
+        Misuse::Condition => (codes::HOST_MISUSE, "cannot be used as a condition".to_owned()),
+        Misuse::Template => (codes::HOST_MISUSE, "cannot be converted to a string".to_owned()),
+        Misuse::Spread => (codes::HOST_MISUSE, "cannot be spread or destructured".to_owned()),
+        Misuse::Argument(native) => (codes::HOST_MISUSE, format!("cannot be passed to `{native}`")),
         Misuse::Kept => (
             codes::REF_CAPTURED,
-            "is used by a function that runs later".to_owned(),
+            "cannot be captured by a run-time function".to_owned(),
         ),
     };
     let diagnostic = Diagnostic::error(code, span, format!("{what} {did}"));
     match Kind::of(value) {
         Some(Kind::Ref) => diagnostic
-            .with_note("it stands for a value that exists only in a running worker")
+            .with_note("its value exists only in a running worker")
             .with_hint(ref_rewrite(stage, value, misuse, span)),
         Some(Kind::Place) => diagnostic
-            .with_note("it stands for an address that exists only in a running worker")
-            .with_hint("send it, keep it in state, or compare it in a function that runs later"),
+            .with_note("the address is known only in a running worker")
+            .with_hint("send it in a message, store it in state, or compare it in a run-time function"),
         Some(Kind::Command) => diagnostic
-            .with_note("a command is only a description of a step: it has no result")
+            .with_note("a command only describes a step and has no result")
             .with_hint("put it into a sequence, or return it from a factory"),
-        Some(Kind::Worker) => diagnostic.with_hint("give it to `send` or `spawn`, or export it"),
+        Some(Kind::Worker) => diagnostic.with_hint("pass it to `send` or `spawn`, or export it"),
         Some(Kind::Loop) => diagnostic.with_hint("use `loop.break()` or `loop.continue()`"),
         Some(Kind::Jump) => {
             diagnostic.with_hint("call it: `done()`, `loop.break()`, `loop.continue()`")
         }
         Some(Kind::Item) => diagnostic
-            .with_note("the second parameter is `{ done }`, not the place of the item")
+            .with_note("the second parameter is `{ done }`, not the item's index")
             .with_hint(PLACES),
         _ => diagnostic.with_hint("call it"),
     }
 }
 
-/// What a build-stage value is called.
+/// Describes a build-stage value for an error message.
 pub(super) fn noun<'p>(stage: &Stage<'_, 'p>, value: HostRef) -> String {
     let tables = stage.tables.borrow();
     let noun = match Kind::of(value) {
@@ -84,8 +85,8 @@ pub(super) fn noun<'p>(stage: &Stage<'_, 'p>, value: HostRef) -> String {
         }
         Some(Kind::Command) => "a command",
         Some(Kind::Ref) => match tables.refs.get(value.index() as usize) {
-            Some(RefSpec::State(_)) => "the handle of a state",
-            Some(RefSpec::Message(_)) => "the handle of a message",
+            Some(RefSpec::State(_)) => "a state handle",
+            Some(RefSpec::Message(_)) => "a message handle",
             Some(RefSpec::Item(_)) => "the item of a `forEach`",
             Some(RefSpec::Failure(_)) => "the error of an `attempt`",
             Some(RefSpec::Config) => "`config`",
@@ -97,14 +98,14 @@ pub(super) fn noun<'p>(stage: &Stage<'_, 'p>, value: HostRef) -> String {
         Some(Kind::Place) => "the address of a running worker",
         Some(Kind::Worker) => "a worker",
         Some(Kind::Loop) => "the loop",
-        Some(Kind::Jump) => "a function that makes a command",
-        Some(Kind::Item) => "what `forEach` gives besides the item",
-        Some(Kind::Helper) | None => "a function of the language",
+        Some(Kind::Jump) => "a function that creates a command",
+        Some(Kind::Item) => "the second parameter of a `forEach` callback",
+        Some(Kind::Helper) | None => "a helper function",
     };
     noun.to_owned()
 }
 
-/// What to write instead of using a ref as a value.
+/// Returns a hint that shows how to read a ref instead of using it as a value.
 fn ref_rewrite<'p>(stage: &Stage<'_, 'p>, value: HostRef, misuse: &Misuse, span: Span) -> String {
     let text = stage.text(span);
     let is_config = matches!(
@@ -121,42 +122,42 @@ fn ref_rewrite<'p>(stage: &Stage<'_, 'p>, value: HostRef, misuse: &Misuse, span:
     match misuse {
         Misuse::Property(key) if is_array_method(key) => {
             format!(
-                "write `readState({name}, {parameter} => {parameter}.{key}(…))`, or for a command for each item `forEach({name}, item => …)`"
+                "use `readState({name}, {parameter} => {parameter}.{key}(…))`, or `forEach({name}, item => …)` to \
+                 run a command for each item"
             )
         }
         Misuse::Property(key) => {
-            format!("write `readState({name}, {parameter} => {parameter}.{key})`")
+            format!("use `readState({name}, {parameter} => {parameter}.{key})`")
         }
-        Misuse::Element => format!("write `readState({name}, {parameter} => {parameter}[…])`"),
-        Misuse::Condition => format!("write `whenState({name}, …, …)`"),
+        Misuse::Element => format!("use `readState({name}, {parameter} => {parameter}[…])`"),
+        Misuse::Condition => format!("use `whenState({name}, …, …)`"),
         Misuse::Operator(_) if is_comparison(misuse) => {
-            format!("write `whenState(readState({name}, {parameter} => …), …, …)`")
+            format!("use `whenState(readState({name}, {parameter} => …), …, …)`")
         }
         Misuse::Operator(operator) => {
-            format!("write `readState({name}, {parameter} => {parameter} {operator} …)`")
+            format!("use `readState({name}, {parameter} => {parameter} {operator} …)`")
         }
         Misuse::Template => {
-            format!("write `readState({name}, {parameter} => `…${{{parameter}}}…`)`")
+            format!("use `readState({name}, {parameter} => `…${{{parameter}}}…`)`")
         }
         Misuse::Spread => {
-            format!("write `readState({name}, {parameter} => ({{ ...{parameter} }}))`")
+            format!("use `readState({name}, {parameter} => ({{ ...{parameter} }}))`")
         }
         Misuse::Kept => kept_hint(name, parameter),
         Misuse::Write | Misuse::Delete => {
-            format!("write `modifyState({name}, {parameter} => ({{ ...{parameter}, … }}))`")
+            format!("use `modifyState({name}, {parameter} => ({{ ...{parameter}, … }}))`")
         }
         Misuse::Call | Misuse::Argument(_) => {
-            format!("write `readState({name}, {parameter} => …)`")
+            format!("use `readState({name}, {parameter} => …)`")
         }
     }
 }
 
-/// How a function that runs later gets what a ref stands for: it is made by another, which is given that.
+/// Returns the hint for a ref captured by a run-time function: pass its value in through `computeState`.
 pub(super) fn kept_hint(name: &str, parameter: &str) -> String {
     format!(
-        "write `computeState([{name}], {parameter} => value => …)`: a function that is given `{parameter}` \
-         and returns the one that runs, as `modifyState(state, computeState([{name}], {parameter} => \
-         state => …))`"
+        "pass the value in with `computeState([{name}], {parameter} => value => …)`, which returns the function \
+         to run; for example `modifyState(state, computeState([{name}], {parameter} => state => …))`"
     )
 }
 
@@ -176,8 +177,7 @@ fn is_comparison(misuse: &Misuse) -> bool {
     )
 }
 
-/// The identifier that an expression begins with, or that a template or spread holds, where it is one
-/// that is used as a value.
+/// Returns the variable that an expression starts with, looking inside templates and spreads.
 fn operand_name(text: &str) -> Option<&str> {
     let text = text.strip_prefix("...").unwrap_or(text);
     let text = text

@@ -1,7 +1,6 @@
-//! What the build stage owns: commands that scripts have made, refs, addresses, workers, labels.
+//! The build stage's tables of commands, refs, addresses, workers and labels.
 //!
-//! A script holds indices into these tables. Factories are kept as functions of the heap and called
-//! when a worker's tree is expanded.
+//! Scripts hold indices into these tables. Factories are stored as heap functions and called during expansion.
 
 use vm::commands::instruction::Handle;
 use vm::commands::options::WorkerOptions;
@@ -12,26 +11,26 @@ use vm::text::Text;
 
 use crate::tree::{Beginning, FunctionId, Label, Others, Tries};
 
-/// The kinds of build-stage values, as `HostRef::kind` numbers them.
+/// The kinds of build-stage values, numbered as in `HostRef::kind`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// A function of the language, by its place in the table of `names`.
+    /// A script API function, by its index in `names::AMBIENT`.
     Function = 0,
     /// A command.
     Command = 1,
     /// A value that exists only in a running worker.
     Ref = 2,
-    /// An address that exists only in a running worker, or the address of a name.
+    /// An address that is known only in a running worker.
     Place = 3,
-    /// What `act` returned.
+    /// The result of `act` or `reactive`.
     Worker = 4,
-    /// What `whileLoop` gives its factory.
+    /// The parameter of a `whileLoop` factory.
     Loop = 5,
     /// `done`, `loop.break` or `loop.continue`.
     Jump = 6,
-    /// A function of `act`'s second parameter.
+    /// A helper from the second parameter of a worker's factory.
     Helper = 7,
-    /// What `forEach` gives its function besides the item.
+    /// The second parameter of a `forEach` callback.
     Item = 8,
 }
 
@@ -48,18 +47,16 @@ impl Kind {
         Kind::Item,
     ];
 
-    /// The kind of a build-stage value.
     pub(super) fn of(value: HostRef) -> Option<Kind> {
         Kind::ALL.get(value.kind() as usize).copied()
     }
 }
 
-/// A build-stage value of a kind.
+/// Creates a build-stage value.
 pub(super) fn host<'p>(kind: Kind, index: usize) -> Value<'p> {
     Value::Host(HostRef::new(kind as u8, index as u32))
 }
 
-/// All tables.
 #[derive(Debug, Default)]
 pub(super) struct Tables<'p> {
     pub(super) commands: Vec<CommandSpec<'p>>,
@@ -67,30 +64,30 @@ pub(super) struct Tables<'p> {
     pub(super) places: Vec<PlaceSpec>,
     pub(super) workers: Vec<WorkerSpec<'p>>,
     pub(super) jumps: Vec<Jump>,
-    /// Functions of the run stage, in the order in which commands took them.
+    /// Run-time functions, in the order in which they were passed to commands.
     pub(super) functions: Vec<FunctionSpec<'p>>,
     pub(super) handles: u32,
     pub(super) labels: u32,
 }
 
-/// A function of the run stage, kept until all captured variables have their last value.
+/// A run-time function. It stays on the heap until its captured variables have their final values.
 #[derive(Debug)]
 pub(super) struct FunctionSpec<'p> {
     pub(super) value: Value<'p>,
-    /// The command that took it.
+    /// The span of the command that it was passed to.
     pub(super) span: Span,
 }
 
-/// A command that a script has made.
+/// A command created by a script.
 #[derive(Debug)]
 pub(super) struct CommandSpec<'p> {
     pub(super) action: Action<'p>,
     pub(super) span: Span,
-    /// Whether some tree contains it.
+    /// Whether the command is part of a tree.
     pub(super) used: bool,
 }
 
-/// What a command does, with its factories not yet called.
+/// A command and its arguments, before its factories are called.
 #[derive(Clone, Debug)]
 pub(super) enum Action<'p> {
     Noop,
@@ -128,7 +125,7 @@ pub(super) enum Action<'p> {
         initial: Recipe,
         body: Value<'p>,
         name: Option<String>,
-        /// The version of its value, and what makes one of it from another version.
+        /// The state's version, and the function that migrates values of other versions.
         version: Option<(u32, Option<Recipe>)>,
     },
     ModifyState {
@@ -147,7 +144,7 @@ pub(super) enum Action<'p> {
     ForEach {
         items: Recipe,
         body: Value<'p>,
-        /// How items run at a time, where they may.
+        /// Set unless this is a plain sequential loop.
         at_once: Option<AtOnceSpec<'p>>,
     },
     Saga {
@@ -176,7 +173,7 @@ pub(super) enum Action<'p> {
     },
 }
 
-/// What `call` was given.
+/// The arguments of `call`.
 #[derive(Clone, Debug)]
 pub(super) struct CallSpec<'p> {
     pub(super) target: Recipe,
@@ -187,7 +184,7 @@ pub(super) struct CallSpec<'p> {
     pub(super) progress: Option<Value<'p>>,
 }
 
-/// What `waitFor` was given.
+/// The arguments of `waitFor`.
 #[derive(Clone, Debug)]
 pub(super) struct WaitSpec<'p> {
     pub(super) predicate: Recipe,
@@ -197,15 +194,15 @@ pub(super) struct WaitSpec<'p> {
     pub(super) debounce: Option<Debounce>,
 }
 
-/// How long no other message may come before a wait goes on with the last one.
+/// The quiet period after which a wait continues with the last matching message.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Debounce {
     pub(super) quiet_ms: u64,
-    /// After which time it goes on in any case.
+    /// The time after which the wait continues even if messages keep arriving.
     pub(super) most_ms: Option<u64>,
 }
 
-/// What `waitForValue` was given.
+/// The arguments of `waitForValue`.
 #[derive(Clone, Debug)]
 pub(super) struct ValueSpec<'p> {
     pub(super) source: Recipe,
@@ -214,7 +211,7 @@ pub(super) struct ValueSpec<'p> {
     pub(super) timeout: Option<TimeoutSpec<'p>>,
 }
 
-/// What `attempt` was given.
+/// The arguments of `attempt`.
 #[derive(Clone, Debug)]
 pub(super) struct AttemptSpec<'p> {
     pub(super) body: Value<'p>,
@@ -222,14 +219,14 @@ pub(super) struct AttemptSpec<'p> {
     pub(super) otherwise: Option<Value<'p>>,
 }
 
-/// What `spawn` was given.
+/// The arguments of `spawn`.
 #[derive(Clone, Debug)]
 pub(super) struct SpawnSpec<'p> {
     pub(super) worker: u32,
     pub(super) config: Recipe,
     pub(super) then: Option<Value<'p>>,
     pub(super) watch: bool,
-    /// What is done with the result of the child, where that is waited for.
+    /// The result handlers, if the parent waits for the child.
     pub(super) end: Option<EndSpec<'p>>,
 }
 
@@ -241,7 +238,7 @@ pub(super) struct EndSpec<'p> {
     pub(super) otherwise: Option<Value<'p>>,
 }
 
-/// The options of a `forEach` that keeps what its items give.
+/// The options `concurrency` and `results` of `forEach`.
 #[derive(Clone, Debug)]
 pub(super) struct AtOnceSpec<'p> {
     pub(super) at_most: u32,
@@ -255,7 +252,7 @@ pub(super) struct TimeoutSpec<'p> {
     pub(super) otherwise: Option<Value<'p>>,
 }
 
-/// What leads out of the middle of something.
+/// A jump out of a sequence, loop or item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Jump {
     /// `done()` of a sequence, `loop.break()`.
@@ -266,7 +263,7 @@ pub(super) enum Jump {
     Give(Label),
 }
 
-/// An operand as the script gave it.
+/// An operand before expansion.
 #[derive(Clone, Debug)]
 pub(super) enum Recipe {
     Constant(Data),
@@ -274,14 +271,14 @@ pub(super) enum Recipe {
     Host(HostRef),
     Array(Vec<Recipe>),
     Object(Vec<(Text, Recipe)>),
-    /// A message with the key that the script gives its step.
+    /// A message with the `key` option of its command.
     Step(Box<(Recipe, Recipe)>),
-    /// A message with the name that `as` gives its command.
+    /// A message with the `as` option of its command.
     Named(Box<Recipe>, String),
 }
 
 impl Recipe {
-    /// A message, with the key and the name of its step if the script gives them.
+    /// Wraps a message with the `key` and `as` options of its command, if present.
     pub(super) fn in_step(self, key: Option<Recipe>, name: Option<String>) -> Recipe {
         let message = match key {
             Some(key) => Recipe::Step(Box::new((self, key))),
@@ -294,14 +291,14 @@ impl Recipe {
     }
 }
 
-/// A value of a running worker, as the script described it.
+/// A reference to a run-time value.
 #[derive(Clone, Debug)]
 pub(super) enum RefSpec {
     State(Handle),
     Message(Handle),
-    /// What an attempt failed with.
+    /// The error of a failed command.
     Failure(Handle),
-    /// The item that a `forEach` has come to.
+    /// The current item of a `forEach`.
     Item(Handle),
     Config,
     Read {
@@ -312,14 +309,14 @@ pub(super) enum RefSpec {
         sources: Vec<Recipe>,
         combiner: FunctionId,
     },
-    /// The shorthand `…Handle`: the closest message where the command stands that uses it.
+    /// The `…Handle` shorthand: the most recent message in scope at the command that uses it.
     Closest {
         name: Text,
         span: Span,
     },
 }
 
-/// An address, as the script described it.
+/// An address that is resolved at run time.
 #[derive(Clone, Debug)]
 pub(super) enum PlaceSpec {
     Myself,
@@ -334,29 +331,29 @@ pub(super) enum PlaceSpec {
     },
 }
 
-/// What `act` or `reactive` was given.
+/// The arguments of `act` or `reactive`.
 #[derive(Clone, Debug)]
 pub(super) struct WorkerSpec<'p> {
     pub(super) factory: Value<'p>,
-    /// The function of a reactive function, which has no factory.
+    /// The body of a reactive function, which has no factory.
     pub(super) computes: Option<FunctionId>,
     pub(super) options: WorkerOptions,
-    /// The function of the option `key`.
+    /// The `key` function.
     pub(super) key: Option<FunctionId>,
-    /// Other functions of its options.
+    /// The options that are compiled into the worker's prologue.
     pub(super) beginning: Beginning,
     pub(super) span: Span,
-    /// Set when the module has been evaluated.
+    /// Set after the module has been evaluated.
     pub(super) name: String,
     pub(super) exported: bool,
-    /// What its waits do with messages that they do not take, where they do not say it themselves.
+    /// The default `others` policy of the worker's waits.
     pub(super) others: Others,
-    /// Whether the option `reuse` was given.
+    /// Whether the `reuse` option is set explicitly.
     pub(super) says_reuse: bool,
 }
 
 impl<'p> Tables<'p> {
-    /// Adds a command and gives the value that stands for it.
+    /// Adds a command and returns its script value.
     pub(super) fn command(&mut self, action: Action<'p>, span: Span) -> Value<'p> {
         self.commands.push(CommandSpec {
             action,
@@ -366,37 +363,35 @@ impl<'p> Tables<'p> {
         host(Kind::Command, self.commands.len() - 1)
     }
 
-    /// Adds a ref and gives the value that stands for it.
+    /// Adds a ref and returns its script value.
     pub(super) fn reference(&mut self, spec: RefSpec) -> Value<'p> {
         self.refs.push(spec);
         host(Kind::Ref, self.refs.len() - 1)
     }
 
-    /// Adds an address and gives the value that stands for it.
+    /// Adds an address and returns its script value.
     pub(super) fn place(&mut self, spec: PlaceSpec) -> Value<'p> {
         self.places.push(spec);
         host(Kind::Place, self.places.len() - 1)
     }
 
-    /// Adds a jump and gives the value that stands for the function that makes it.
+    /// Adds a jump and returns the script function that creates its command.
     pub(super) fn jump(&mut self, jump: Jump) -> Value<'p> {
         self.jumps.push(jump);
         host(Kind::Jump, self.jumps.len() - 1)
     }
 
-    /// Keeps a function of the run stage.
+    /// Registers a run-time function.
     pub(super) fn function(&mut self, value: Value<'p>, span: Span) -> FunctionId {
         self.functions.push(FunctionSpec { value, span });
         FunctionId(self.functions.len() as u32 - 1)
     }
 
-    /// A new handle.
     pub(super) fn new_handle(&mut self) -> Handle {
         self.handles += 1;
         Handle(self.handles - 1)
     }
 
-    /// A new label.
     pub(super) fn new_label(&mut self) -> Label {
         self.labels += 1;
         Label(self.labels - 1)

@@ -1,7 +1,7 @@
-//! The workers of a module: evaluating it, naming them, what their factories are given.
+//! Evaluates a module, names its workers and builds the arguments of their factories.
 //!
-//! A worker is named after its export; a default export, or the one `act` statement of a file without
-//! exports, after the file. One that is not exported gets a name that no script can address.
+//! A worker is named after its export. A default export, or the single `act` statement of a file without exports, is
+//! named after the file. Workers that are not exported cannot be addressed.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ use crate::functions::{ExportKind, Module};
 use crate::modules::NO_WORKER;
 use crate::stage::Stage;
 
-/// Runs the module; gives the values of its exports.
+/// Evaluates the module and returns its exported values.
 pub(super) fn evaluate_module<'p>(
     machine: &mut Machine<'p>,
     module: &Module,
@@ -43,7 +43,7 @@ pub(super) fn evaluate_module<'p>(
     }
 }
 
-/// Gives every worker its name.
+/// Assigns a name to every worker.
 pub(super) fn name_workers<'p>(
     stage: &Stage<'_, 'p>,
     module: &Module,
@@ -67,7 +67,7 @@ pub(super) fn name_workers<'p>(
         };
         check_name(&name, export.span)?;
         if tables.workers.iter().any(|worker| worker.name == name) {
-            let message = format!("two workers have the name `{name}`");
+            let message = format!("duplicate worker name `{name}`");
             return Err(Box::new(Diagnostic::error(
                 codes::WORKER_NAME,
                 export.span,
@@ -79,12 +79,12 @@ pub(super) fn name_workers<'p>(
         };
         if !worker.name.is_empty() {
             let message = format!(
-                "the worker is exported as `{}` and as `{name}`",
+                "the same worker is exported as both `{}` and `{name}`",
                 worker.name
             );
             let diagnostic = Diagnostic::error(codes::WORKER_NAME, export.span, message);
             return Err(Box::new(
-                diagnostic.with_hint("give each name a worker of its own: call `act` twice"),
+                diagnostic.with_hint("call `act` once for each name"),
             ));
         }
         worker.name = name;
@@ -97,7 +97,7 @@ pub(super) fn name_workers<'p>(
     Ok(())
 }
 
-/// Names workers that are not exported after their variable, or else after the file and a number.
+/// Names each unexported worker after its variable, or else after its file and a number.
 fn name_the_rest<'p>(stage: &Stage<'_, 'p>, workers: &mut [WorkerSpec<'p>]) {
     let mut names: BTreeSet<String> = workers.iter().map(|worker| worker.name.clone()).collect();
     for (index, worker) in workers
@@ -116,7 +116,7 @@ fn name_the_rest<'p>(stage: &Stage<'_, 'p>, workers: &mut [WorkerSpec<'p>]) {
     }
 }
 
-/// The variable in `const NAME = act(…)`.
+/// Returns `NAME` in `const NAME = act(…)`.
 fn variable_before(source: &Source, offset: u32) -> Option<&str> {
     let before = source
         .text
@@ -138,7 +138,7 @@ fn no_workers<'p>(stage: &Stage<'_, 'p>, workers: &[WorkerSpec<'p>]) -> Diagnost
     let span = workers.first().map_or(everything, |worker| worker.span);
     let message = match workers.len() {
         0 => NO_WORKER,
-        _ => "the module exports no worker",
+        _ => "the module does not export a worker",
     };
     Diagnostic::error(codes::NO_WORKERS, span, message).with_hint(
         "export one: `export const Name = act((self, { complete, fail, outbox, config }) => …)`",
@@ -151,14 +151,14 @@ fn check_name(name: &str, span: Span) -> Result<(), Box<Diagnostic>> {
     if !name.is_empty() && name.len() <= 100 && name.chars().all(valid) {
         return Ok(());
     }
-    let message = format!("`{name}` cannot be the name of a worker");
+    let message = format!("invalid worker name `{name}`");
     let diagnostic = Diagnostic::error(codes::WORKER_NAME, span, message);
     Err(Box::new(diagnostic.with_hint(
-        "use letters, digits, `_`, `-` and `$`, 100 bytes at most",
+        "use letters, digits, `_`, `-` and `$`, up to 100 bytes",
     )))
 }
 
-/// What `act` gives its factory: `self`, and the helpers.
+/// Returns the arguments of a worker's factory: `self` and the helpers.
 pub(super) fn factory_arguments<'p>(
     expander: &mut Expander<'_, '_, 'p>,
 ) -> Result<[Value<'p>; 2], Box<Diagnostic>> {

@@ -1,7 +1,6 @@
-//! Parsing: what comes before the meaning of a script.
+//! Parser configuration and syntax utilities shared by the compiler.
 //!
-//! Before: the text of a file. After: `functions`, `typescript`, `modules`, lints and fixes, which read its tree.
-//! Guarantees: no text can make the parser overflow the stack; each syntax error keeps its place.
+//! No input can make the parser overflow the stack, and every syntax error has a source location.
 
 mod nesting;
 mod parameters;
@@ -19,10 +18,10 @@ use vm::source::{Source, Span};
 pub(crate) use parameters::{HELPERS, parameter_for};
 pub(crate) use requests::{Request, requests};
 
-/// The word that a comment begins with which silences a lint.
+/// The prefix of a comment that suppresses a lint.
 pub(crate) const IGNORE: &str = "troupe-ignore";
 
-/// How a file is parsed, by its name.
+/// Returns the source type implied by a file's name.
 pub(crate) fn source_type(source: &Source) -> SourceType {
     if source.is_typescript() {
         SourceType::ts()
@@ -31,7 +30,7 @@ pub(crate) fn source_type(source: &Source) -> SourceType {
     }
 }
 
-/// How every file is parsed.
+/// Returns the parser options used for every file.
 pub(crate) fn parse_options() -> ParseOptions {
     ParseOptions {
         preserve_parens: false,
@@ -39,7 +38,7 @@ pub(crate) fn parse_options() -> ParseOptions {
     }
 }
 
-/// Makes sure that the parser cannot overflow the stack.
+/// Checks the size and nesting of a file, so that the parser cannot overflow the stack.
 pub(crate) fn check_nesting(source: &Source, limits: &BuildLimits) -> Result<(), Vec<Diagnostic>> {
     if source.text.len() > limits.source_bytes as usize {
         let message = BuildLimit::SourceBytes.message(limits);
@@ -52,7 +51,7 @@ pub(crate) fn check_nesting(source: &Source, limits: &BuildLimits) -> Result<(),
     nesting::check(&source.text, limits).map_err(|diagnostic| vec![*diagnostic])
 }
 
-/// What the parser says, in our words where ours help more.
+/// Converts a parser error to a diagnostic with a matching error code.
 pub(crate) fn syntax_error(error: &OxcDiagnostic, text: &str) -> Diagnostic {
     let inner = error.clone().inner_owned();
     let mut labels = inner.labels.iter();

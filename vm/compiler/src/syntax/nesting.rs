@@ -1,11 +1,11 @@
-//! Bounds the nesting of a source before the parser sees it.
+//! Bounds the nesting of a source file before it is parsed.
 //!
-//! Before: `parse`. After: the parser, the scope analysis and this compiler, which all recurse over
-//! nested source on the node's own stack. Guarantees: whatever the text, their recursion is at most
-//! about twice the limit; correct programs of ordinary shape are far below it.
-//! How: a scanner that knows texts, templates, comments and regular expressions counts brackets, and
-//! inside each pair the operators and statement heads since the last point where a parser is back at
-//! the level of the bracket. It need not know the grammar, only never count too little.
+//! The parser, scope analysis and compiler all recurse on the node's stack. This check limits their recursion to about
+//! twice the nesting limit for any input; ordinary programs stay far below it.
+//!
+//! The scanner skips strings, templates, comments and regular expressions. It counts brackets and, within each pair,
+//! the operators and statement heads since the parser would last have returned to that bracket's level. It does not
+//! need the full grammar, as long as it never undercounts.
 
 use vm::codes;
 use vm::limits::{BuildLimit, BuildLimits};
@@ -15,18 +15,18 @@ use vm::source::diagnostic::Diagnostic;
 /// A bracket costs the parser about as much stack as this many operators.
 const BRACKET_WEIGHT: u32 = 5;
 
-/// What stands before the current token: it decides what `/` means and where a statement ends.
+/// The class of the previous token, which determines the meaning of `/` and where a statement ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Before {
     /// The end of an operand.
     Operand,
     /// The end of a block, or of an object literal.
     Block,
-    /// Anything behind which an operand follows.
+    /// A token that must be followed by an operand.
     Operator,
-    /// A dot: a name follows, whatever it is.
+    /// A dot. The next word is a name even if it is a keyword.
     Dot,
-    /// A word that is an operator or a name: what follows, nobody knows.
+    /// A word that could be an operator or a name.
     Either,
 }
 
@@ -44,9 +44,9 @@ struct Level {
     heads: u32,
     /// Operators since the last end of a statement or comma.
     operators: u32,
-    /// Behind a semicolon: an `else` goes on, anything else begins anew.
+    /// Set after a semicolon: `else` continues the statement, and anything else starts a new one.
     ended: bool,
-    /// Behind `case` or `default`: the next colon is no label.
+    /// Set after `case` or `default`: the next colon is not a label.
     in_case: bool,
 }
 
@@ -62,7 +62,7 @@ struct Scanner<'t> {
     max: u32,
 }
 
-/// Refuses a text that nests too deep, with the place where it does.
+/// Returns an error at the position where the text exceeds the nesting limit, if it does.
 pub(super) fn check(text: &str, limits: &BuildLimits) -> Result<(), Box<Diagnostic>> {
     let base = Level {
         bracket: Bracket::Other,
@@ -97,7 +97,7 @@ pub(super) fn check(text: &str, limits: &BuildLimits) -> Result<(), Box<Diagnost
                 BuildLimit::NestingDepth.message(limits),
             );
             return Err(Box::new(
-                diagnostic.with_hint("give parts of it names: `const part = …`"),
+                diagnostic.with_hint("assign subexpressions to variables: `const part = …`"),
             ));
         }
     }
@@ -106,9 +106,10 @@ pub(super) fn check(text: &str, limits: &BuildLimits) -> Result<(), Box<Diagnost
 
 fn ambiguous_slash(at: usize) -> Diagnostic {
     let span = Span::new(at as u32, at as u32 + 1);
-    let message = "a `/` behind this could be a division or a regular expression";
+    let message = "this `/` could be a division or the start of a regular expression";
     Diagnostic::error(codes::SYNTAX, span, message)
-        .with_hint("put what stands before it in parentheses, or `;` before a regular expression that begins a statement")
+        .with_hint("for a division, parenthesize the left operand; for a regular expression that starts a \
+                    statement, insert `;` before it")
 }
 
 impl Scanner<'_> {
@@ -156,7 +157,7 @@ impl Scanner<'_> {
         self.total += BRACKET_WEIGHT;
     }
 
-    /// Closes the innermost bracket; one too many is the parser's business.
+    /// Closes the innermost bracket. Unmatched closing brackets are left for the parser to report.
     fn close(&mut self) -> Option<Bracket> {
         if self.levels.len() == 1 {
             return None;
@@ -178,7 +179,7 @@ impl Scanner<'_> {
         }
     }
 
-    /// Takes one token; false where the meaning of a slash cannot be told.
+    /// Scans one token. Returns false for an ambiguous slash.
     fn token(&mut self) -> bool {
         match self.peek(0) {
             b'\n' | b'\r' => {
@@ -236,7 +237,7 @@ impl Scanner<'_> {
         self.at = (self.at + 2).min(self.bytes.len());
     }
 
-    /// Called before a token that begins an operand or a statement.
+    /// Called before a token that starts an operand or a statement.
     fn begin_operand(&mut self, goes_on: bool) {
         let ended = self.level().ended;
         let boundary =
@@ -356,7 +357,7 @@ impl Scanner<'_> {
         }
     }
 
-    /// What `of` is here: the operator of a loop behind its variable, else a name.
+    /// Classifies `of`: an operator after a loop variable, otherwise a name.
     fn of(&self) -> Before {
         match self.before {
             Before::Operand | Before::Block if self.newline => Before::Either,

@@ -1,9 +1,9 @@
-//! The parameters that scripts take from commands, as they are called in diagnostics and fixes.
+//! Parameter names used in diagnostics and fixes.
 
-/// What `act` gives its factory as second parameter.
+/// The properties of the second parameter of a worker's factory.
 pub(crate) const HELPERS: &[&str] = &["complete", "fail", "outbox", "config"];
 
-/// A short parameter name for a handle: `paymentHandle` gives `payment`.
+/// Returns a short parameter name for a handle, such as `payment` for `paymentHandle`.
 pub(crate) fn parameter_for(name: &str) -> &str {
     match name.strip_suffix("Handle") {
         Some(stem) if !stem.is_empty() => stem,

@@ -1,6 +1,4 @@
-//! A parsed file whose nodes can be found by their places.
-//!
-//! Before: a file that has been compiled. After: `fixes`, `lints`, and places inside of a call.
+//! Parses an already compiled file again, so that fixes, lints and diagnostics can look up nodes by span.
 
 use oxc_allocator::Allocator;
 use oxc_ast::AstKind;
@@ -17,7 +15,8 @@ pub(crate) struct File<'f, 'a> {
     pub(crate) semantic: &'f Semantic<'a>,
 }
 
-/// Parses a file that has been compiled before, so its nesting is bounded; one with a syntax error has no nodes.
+/// Parses a file and passes it to `read`, unless it has a syntax error. The file must already have passed the nesting
+/// check.
 pub(crate) fn with_file(source: &Source, read: impl FnOnce(&File<'_, '_>)) {
     let allocator = Allocator::default();
     let parsed = Parser::new(&allocator, &source.text, source_type(source))
@@ -36,7 +35,7 @@ pub(crate) fn with_file(source: &Source, read: impl FnOnce(&File<'_, '_>)) {
 }
 
 impl<'a> File<'_, 'a> {
-    /// The outermost node of a place that `pick` takes.
+    /// Returns the outermost node with exactly this span that `pick` accepts.
     pub(crate) fn find<T>(
         &self,
         span: Span,
@@ -47,23 +46,23 @@ impl<'a> File<'_, 'a> {
         here.find_map(|node| Some((node.id(), pick(node.kind())?)))
     }
 
-    /// What is around a node, the innermost first.
+    /// Returns a node's ancestors, innermost first.
     pub(crate) fn around(&self, node: NodeId) -> impl Iterator<Item = AstKind<'a>> {
         self.semantic.nodes().ancestor_kinds(node)
     }
 
-    /// The text of a place.
+    /// Returns the source text of a span.
     pub(crate) fn text(&self, span: Span) -> &str {
         self.source.slice(span)
     }
 }
 
-/// An empty place.
+/// Returns an empty span.
 pub(crate) fn point(offset: u32) -> Span {
     Span::new(offset, offset)
 }
 
-/// Whether a place is inside another.
+/// Returns whether `outer` contains `inner`.
 pub(crate) fn contains(outer: Span, inner: Span) -> bool {
     outer.start <= inner.start && inner.end <= outer.end
 }

@@ -1,7 +1,6 @@
-//! What a file imports: the specifiers of its imports, in their order.
+//! Lists the import specifiers of a file in source order.
 //!
-//! Before: `modules`, which follows them from file to file. After: the compiler, which says what is wrong with a
-//! text that has no imports because it cannot be parsed. Types are no imports.
+//! Type-only imports are skipped. Syntax errors are reported later, when the file is compiled.
 
 use oxc_allocator::Allocator;
 use oxc_ast::ast::{ImportOrExportKind, Statement, StringLiteral};
@@ -14,13 +13,13 @@ use super::{nesting, parse_options, source_type};
 /// An import of another file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Request {
-    /// As it is written, such as `./formatting.js`.
+    /// The specifier, such as `./formatting.js`.
     pub(crate) specifier: String,
-    /// Where it is written.
+    /// The span of the specifier.
     pub(crate) span: Span,
 }
 
-/// The imports of a file but those of the language; none of a text that cannot be parsed.
+/// Returns a file's imports other than `troupe`, or an empty list if the file cannot be parsed.
 pub(crate) fn requests(source: &Source, limits: &BuildLimits) -> Vec<Request> {
     let is_too_large = source.text.len() > limits.source_bytes as usize;
     if is_too_large || nesting::check(&source.text, limits).is_err() {

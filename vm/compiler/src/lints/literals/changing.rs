@@ -1,6 +1,6 @@
-//! Functions that change what they are given: a state, a message, a value. All of it is frozen, so they can only fail.
+//! Reports functions that mutate a frozen argument, such as a state or message, which always fails.
 //!
-//! Guarantees: what a function made itself, what has another value by then, and what stands in a `try` is not named.
+//! Values that the function creates, reassigned variables and mutations inside `try` are not reported.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,7 @@ use crate::lints::copies::{self, Part};
 use crate::lints::given::Role;
 use crate::syntax::parsed::File;
 
-/// Methods that call a function with each item.
+/// Array methods that pass each element to a callback.
 const EACH: &[&str] = &[
     "every",
     "filter",
@@ -31,7 +31,7 @@ const EACH: &[&str] = &[
     "some",
 ];
 
-/// What a function changes of what it is given; `frozen` says which arguments are.
+/// Returns an error for each mutation of an argument marked in `frozen`.
 pub(super) fn look(
     file: &File<'_, '_>,
     literal: Literal<'_, '_>,
@@ -64,14 +64,14 @@ struct Search<'s, 'f, 'a> {
     file: &'s File<'f, 'a>,
     function: NodeId,
     role: Role,
-    /// Variables whose value is frozen, and that have not been looked at.
+    /// Frozen variables that have not been examined yet.
     open: Vec<SymbolId>,
     seen: BTreeSet<SymbolId>,
     found: Vec<Diagnostic>,
 }
 
 impl<'a> Search<'_, '_, 'a> {
-    /// Takes up the variables of a pattern that is given something frozen.
+    /// Queues the variables of a pattern that is bound to a frozen value.
     fn bind(&mut self, pattern: &BindingPattern<'_>) {
         match pattern {
             BindingPattern::BindingIdentifier(name) => {
@@ -79,7 +79,7 @@ impl<'a> Search<'_, '_, 'a> {
                 self.open
                     .extend(symbol.filter(|symbol| self.seen.insert(*symbol)));
             }
-            // What the rest gathers is new; what has a default may be.
+            // A rest element is a new value, and a default may be one.
             BindingPattern::ObjectPattern(object) => {
                 for property in &object.properties {
                     self.bind(&property.value);
@@ -94,7 +94,7 @@ impl<'a> Search<'_, '_, 'a> {
         }
     }
 
-    /// What `get` of a reactive function gives is frozen.
+    /// Examines the results of a reactive function's `get`, which are frozen.
     fn reads(&mut self, pattern: &BindingPattern<'_>) {
         let BindingPattern::BindingIdentifier(name) = pattern else {
             return;
@@ -111,10 +111,10 @@ impl<'a> Search<'_, '_, 'a> {
         }
     }
 
-    /// Looks at all uses of a variable that keeps its value.
+    /// Examines all uses of a variable, unless it is reassigned.
     fn uses(&mut self, symbol: SymbolId) {
         let scoping = self.file.semantic.scoping();
-        // A `var` of the name of a parameter gives it another value.
+        // A `var` can redeclare a parameter with another value.
         if !scoping.symbol_redeclarations(symbol).is_empty() {
             return;
         }
@@ -130,7 +130,8 @@ impl<'a> Search<'_, '_, 'a> {
         }
     }
 
-    /// Goes from a frozen value to what becomes of it and of its parts. `is_part`: whether the value itself counts.
+    /// Walks up from a frozen value to find how it and its properties are used. `is_part` is set if `from` is the
+    /// result of `get`.
     fn climb(&mut self, from: NodeId, is_part: bool) {
         let nodes = self.file.semantic.nodes();
         let (mut at, mut depth) = (from, u32::from(is_part));
@@ -188,7 +189,7 @@ impl<'a> Search<'_, '_, 'a> {
         }
     }
 
-    /// A call of a method of a frozen value, or with one.
+    /// Examines a call that has a frozen receiver or argument.
     fn call(&mut self, at: NodeId, parent: NodeId, call: &CallExpression<'_>) {
         let nodes = self.file.semantic.nodes();
         let here = nodes.kind(at).span();
@@ -223,7 +224,7 @@ impl<'a> Search<'_, '_, 'a> {
         }
     }
 
-    /// The items of a frozen array are frozen.
+    /// Queues the first parameter of a callback, because the elements of a frozen array are frozen.
     fn items(&mut self, call: &CallExpression<'_>) {
         let parameters = match call.arguments.first().and_then(Argument::as_expression) {
             Some(Expression::ArrowFunctionExpression(arrow)) => &arrow.params,
@@ -239,7 +240,7 @@ impl<'a> Search<'_, '_, 'a> {
         }
     }
 
-    /// Names a change, unless a `try` expects it.
+    /// Reports a mutation, unless it is inside a `try`.
     fn add(&mut self, at: NodeId, whole: NodeId, part: &Part) {
         let nodes = self.file.semantic.nodes();
         let mut around = nodes
@@ -253,12 +254,12 @@ impl<'a> Search<'_, '_, 'a> {
             nodes.kind(whole).span().into(),
         );
         let (who, what) = match self.role {
-            Role::Predicate => ("predicate", "what it looks at is frozen"),
-            Role::Updater => ("updater", "a state is frozen"),
-            _ => ("function", "what it reads is frozen"),
+            Role::Predicate => ("predicate", "its argument is frozen"),
+            Role::Updater => ("updater", "state is frozen"),
+            _ => ("function", "its inputs are frozen"),
         };
         let text = self.file.text(part.object().unwrap_or(changed));
-        let message = format!("the {who} changes `{text}`, and {what}");
+        let message = format!("the {who} mutates `{text}`, but {what}");
         let hint = copies::hint(self.file, self.role, changed, part);
         let error = Diagnostic::error(codes::CHANGES_GIVEN, whole, message);
         self.found.push(error.with_hint(hint));

@@ -1,7 +1,4 @@
-//! The functions of the run stage as their files show them.
-//!
-//! Before: `given`, which knows what each is for. After: `changing`, `circling`, `returning`, which look at one each.
-//! Guarantees: each file is parsed once.
+//! Runs the checks that need the syntax trees of run-time functions, parsing each file once.
 
 mod changing;
 mod returning;
@@ -27,7 +24,7 @@ pub(super) struct Literal<'f, 'a> {
     pub(super) body: Body<'f, 'a>,
 }
 
-/// What it does.
+/// The body of a function literal.
 #[derive(Clone, Copy)]
 pub(super) enum Body<'f, 'a> {
     /// `() => value`
@@ -57,7 +54,7 @@ impl<'a> Literal<'a, 'a> {
         })
     }
 
-    /// The function literal that is all that this one returns.
+    /// Returns the function literal that this function returns, if any.
     fn inner(&self, literals: &BTreeMap<Span, Literal<'a, 'a>>) -> Option<Literal<'a, 'a>> {
         let value = match self.body {
             Body::Value(value) => value,
@@ -71,7 +68,7 @@ impl<'a> Literal<'a, 'a> {
     }
 }
 
-/// What can be said of the functions of some trees.
+/// Checks all functions that are passed to commands.
 pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
     let functions = given::functions(trees);
     let mut found = Vec::new();

@@ -1,6 +1,4 @@
-//! Combiners that ought to return a predicate, updater or initialiser, and surely return something else.
-//!
-//! Guarantees: what is not one of the known forms is silent.
+//! Reports combiners that must return a predicate, updater or initializer but certainly return something else.
 
 use oxc_ast::AstKind;
 use oxc_ast::ast::Expression;
@@ -21,16 +19,16 @@ pub(super) fn look(
     let place = wrong_place(file, literal)?;
     let (what, example) = match role {
         Role::Predicate => ("a predicate", "message => …"),
-        Role::Initialiser => ("an initialiser", "() => …"),
+        Role::Initialiser => ("an initializer", "() => …"),
         _ => ("an updater", "state => …"),
     };
     let parameters = file.text(literal.parameters.span.into());
-    let message = format!("{what} is needed here, and what this function returns is none");
-    let hint = format!("return one: `{parameters} => {example}`");
+    let message = format!("this function must return {what}");
+    let hint = format!("return a function: `{parameters} => {example}`");
     Some(Diagnostic::error(codes::BAD_ARGUMENT, place, message).with_hint(hint))
 }
 
-/// What is returned instead of a function, or the function that returns nothing.
+/// Returns the span of the non-function result, or of the body if it returns nothing.
 fn wrong_place(file: &File<'_, '_>, literal: Literal<'_, '_>) -> Option<Span> {
     let nodes = file.semantic.nodes();
     let body = match literal.body {
@@ -62,7 +60,7 @@ fn wrong_place(file: &File<'_, '_>, literal: Literal<'_, '_>) -> Option<Span> {
     first.or_else(|| (!throws(whole)).then_some(whole))
 }
 
-/// Whether an expression has a value that is no function.
+/// Returns whether an expression is certainly not a function.
 fn is_no_function(value: &Expression<'_>) -> bool {
     match value.without_parentheses() {
         Expression::BinaryExpression(_)

@@ -1,6 +1,6 @@
-//! `act`: records a worker and its options.
+//! Implements `act`, which records a worker and its options.
 //!
-//! The factory is called when the whole module has been evaluated.
+//! The factory is called after the whole module has been evaluated.
 
 use vm::commands::options::{Restart, RestartFrom, RestartPolicy, Reuse, WorkerOptions};
 use vm::data::value::Value;
@@ -42,13 +42,13 @@ pub(super) fn act<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, T
     if !factory.is_function() && !is_command {
         let got = arguments.describe(&factory);
         return Err(arguments.refuse_with(
-            format!("`act` needs a function that returns a command, got {got}"),
-            "write `act((self, { complete, fail, outbox, config }) => …)`",
+            format!("`act` expects a function that returns a command, got {got}"),
+            "use `act((self, { complete, fail, outbox, config }) => …)`",
         ));
     }
     if arguments.stage.sealed.get() {
         return Err(arguments.refuse_with(
-            "`act` is called inside the factory of a worker or command",
+            "`act` cannot be called while a worker is being built",
             "declare the worker at the top level of the module, and `spawn` it here",
         ));
     }
@@ -70,7 +70,7 @@ pub(super) fn act<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, T
     Ok(host(Kind::Worker, tables.workers.len() - 1))
 }
 
-/// What the options say.
+/// The parsed options of `act`.
 struct Read {
     options: WorkerOptions,
     key: Option<FunctionId>,
@@ -113,7 +113,7 @@ fn options<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Read, Trap> {
                 Err(arguments.bad_option("daemon", "true or false", value))
             }
             "key" => {
-                let what = "a function from a message to a key";
+                let what = "a function that returns the key of a message";
                 option_function(arguments, ("key", what), value)
                     .map(|function| made.key = Some(function))
             }
@@ -133,7 +133,7 @@ fn options<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Read, Trap> {
                 .freeze(value, Purpose::Message)
                 .map(|config| made.beginning.config = Some(config)),
             "labels" => {
-                let what = "a function from the state to labels";
+                let what = "a function that computes labels from the state";
                 option_function(arguments, ("labels", what), value)
                     .map(|function| made.beginning.labels = Some(function))
             }
@@ -158,16 +158,16 @@ fn option_function<'p>(
     Ok(tables.function(*value, arguments.span))
 }
 
-/// The functions by which others may look at the state, by name.
+/// Reads the `query` option: named functions that read the worker's state.
 fn queries<'p>(
     arguments: Arg<'_, '_, '_, '_, 'p>,
     value: &Value<'p>,
     queries: &mut Vec<(String, FunctionId)>,
 ) -> Result<(), Trap> {
-    let expected = "an object of functions from the state to what is said of it";
+    let expected = "an object of functions that read the state";
     for (name, function) in arguments.named("query", value, expected)? {
         if !function.is_function() {
-            let what = "a function from the state to what is said of it";
+            let what = "a function that reads the state";
             arguments.go_on(Err(arguments.bad_option(&name, what, &function)))?;
             continue;
         }
@@ -193,7 +193,7 @@ fn restart<'p>(
     let known = ["policy", "backoff", "most", "attempts", "unless", "from"];
     let parts = arguments.parts("restart", value, &known)?;
     let restart = &mut made.options.restart;
-    // A restart that is asked for is meant to happen, also where the default is never.
+    // An explicit `restart` option enables restarts, even for workers that default to `never`.
     restart.policy = RestartPolicy::OnFailure;
     let mut most = None;
     for (option, value) in parts.iter().filter(|(_, value)| !value.is_undefined()) {

@@ -1,6 +1,6 @@
-//! `call` and `reply`: a question that waits for its answer.
+//! Implements `call` and `reply`.
 //!
-//! The reply is a message like any other: its handle can be read, and `sender` of it is who answered.
+//! A reply is an ordinary message: its handle can be read, and `sender` returns the address that replied.
 
 use vm::data::value::Value;
 use vm::error::Trap;
@@ -50,20 +50,20 @@ pub(super) fn reply<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>,
         .command(Action::Reply { handle, message }, arguments.span))
 }
 
-/// The second argument as a message.
+/// Reads the second argument as a message.
 fn message<'p>(arguments: Arg<'_, '_, '_, '_, 'p>, example: &str) -> Result<Recipe, Trap> {
     let name = arguments.name;
     let Some(message) = arguments.optional(1) else {
         return Err(arguments.refuse_with(
-            format!("`{name}` needs a message"),
+            format!("`{name}` requires a message"),
             format!("for example {example}"),
         ));
     };
     let message = arguments.operand(&message)?;
     if super::has_function(&message) {
         return Err(arguments.refuse_with(
-            "a message cannot hold a function",
-            "say what it reads: `readState(handle, value => …)`",
+            "a message cannot contain a function",
+            "to compute a value at run time, use `readState(handle, value => …)`",
         ));
     }
     Ok(message)

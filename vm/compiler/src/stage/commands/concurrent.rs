@@ -1,6 +1,4 @@
-//! `parallel` and `race`: branches of one worker.
-//!
-//! They take an array of commands, or a function that returns one.
+//! Implements `parallel` and `race`.
 
 use vm::data::value::Value;
 use vm::error::Trap;

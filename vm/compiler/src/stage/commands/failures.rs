@@ -1,6 +1,4 @@
-//! `attempt`, `saga`, `compensate`: what is done when a command fails.
-//!
-//! The factory of `otherwise` gets a ref to the error.
+//! Implements `attempt`, `saga` and `compensate`.
 
 use vm::data::value::Value;
 use vm::error::Trap;
@@ -30,8 +28,8 @@ pub(super) fn attempt<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p
     }
     if retry.is_none() && otherwise.is_none() {
         return Err(arguments.refuse_with(
-            "`attempt` does not say what is done when its command fails",
-            "write `attempt(…, { otherwise: error => … })`, with `noop()` for nothing, or `{ retry: { attempts: 3 } }`",
+            "`attempt` requires the option `otherwise` or `retry`",
+            "add `{ otherwise: error => … }` (use `noop()` to ignore the error) or `{ retry: { attempts: 3 } }`",
         ));
     }
     let action = Action::Attempt(AttemptSpec {
@@ -56,8 +54,8 @@ pub(super) fn saga<'p>(arguments: &Arguments<'_, '_, '_, 'p>) -> Result<Value<'p
 }
 
 pub(super) fn compensate<'p>(arguments: &Arguments<'_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {
-    let body = arguments.required(0, "a command that does something")?;
-    let undo = arguments.required(1, "a command that undoes it")?;
+    let body = arguments.required(0, "a command to run")?;
+    let undo = arguments.required(1, "a second command that undoes the first")?;
     Ok(arguments
         .stage
         .tables

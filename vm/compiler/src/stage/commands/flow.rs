@@ -1,6 +1,6 @@
-//! `sequence`, `whenState`, `whileLoop`, `forEach`, `delay`, `complete`, `fail`.
+//! Implements `sequence`, `whenState`, `whileLoop`, `forEach`, `delay`, `complete` and `fail`.
 //!
-//! Factories are kept and called when the tree is expanded.
+//! Factories are stored and called later, during expansion.
 
 use std::ops::RangeInclusive;
 
@@ -19,7 +19,8 @@ use crate::tree::Label;
 
 type Arg<'x, 'a, 's, 'm, 'p> = &'x mut Arguments<'a, 's, 'm, 'p>;
 
-/// How many items may run at a time. Each is offered every message, and is part of the worker's snapshot.
+/// Allowed values of `concurrency`. It is bounded because every running item is offered every message and stored in the
+/// snapshot.
 const CONCURRENCY: RangeInclusive<f64> = 1.0..=1000.0;
 
 pub(super) fn sequence<'p>(arguments: &Arguments<'_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {
@@ -59,11 +60,11 @@ pub(super) fn for_each<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'
     if !fits {
         let got = arguments.describe(&given);
         return Err(arguments.refuse_with(
-            format!("`forEach` needs an array of values, or a ref to one, got {got}"),
-            "write `forEach(readState(handle, value => value.items), item => …)`",
+            format!("`forEach` expects an array of values or a ref to one, got {got}"),
+            "use `forEach(readState(handle, value => value.items), item => …)`",
         ));
     }
-    let body = arguments.required(1, "a command, or a function from the item to one")?;
+    let body = arguments.required(1, "a command, or a function that takes the item and returns one")?;
     let length = match &body {
         Value::Closure(id) => {
             let function = arguments.machine.heap.closure(*id).function();
@@ -73,7 +74,7 @@ pub(super) fn for_each<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'
     };
     if length > 2 {
         return Err(arguments.refuse_with(
-            "`forEach` gives its function an item and `{ done }`, and no more",
+            "the `forEach` callback receives only two arguments: the item and `{ done }`",
             PLACES,
         ));
     }
@@ -90,7 +91,7 @@ pub(super) fn for_each<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'
         .command(action, arguments.span))
 }
 
-/// The options of `forEach`. Without them, and where nothing calls `done`, it is a plain loop.
+/// Reads the options of `forEach`. Returns `None` for a plain loop, which has neither options nor a `done` parameter.
 fn at_once<'p>(
     arguments: Arg<'_, '_, '_, '_, 'p>,
     has_done: bool,
@@ -111,7 +112,7 @@ fn at_once<'p>(
             }
             _ => {
                 let refused =
-                    arguments.bad_option(&option, "a whole number from 1 to 1000", &value);
+                    arguments.bad_option(&option, "an integer from 1 to 1000", &value);
                 arguments.go_on(Err(refused))?;
             }
         }
@@ -119,7 +120,7 @@ fn at_once<'p>(
     Ok(Some(read))
 }
 
-/// `done(value)` of a `forEach`.
+/// Implements `done(value)` in a `forEach`.
 pub(super) fn give<'p>(
     stage: &Stage<'_, 'p>,
     machine: &mut Machine<'p>,
@@ -144,11 +145,11 @@ pub(super) fn when_state<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value
     let condition = arguments.operand(&condition)?;
     if matches!(condition, Recipe::Function(_)) {
         return Err(arguments.refuse_with(
-            "the condition of `whenState` is a function, which would always count as true",
-            "say what it reads: `whenState(readState(handle, value => …), …)`",
+            "the condition of `whenState` is a function, which is always truthy",
+            "pass a ref: `whenState(readState(handle, value => …), …)`",
         ));
     }
-    let then = arguments.required(1, "a command for the case that its condition holds")?;
+    let then = arguments.required(1, "a command to run if the condition is true")?;
     let otherwise = arguments.optional(2);
     let action = Action::WhenState {
         condition,
@@ -163,11 +164,11 @@ pub(super) fn when_state<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value
 }
 
 pub(super) fn delay<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {
-    let value = arguments.required(0, "a time in milliseconds, or a ref that gives one")?;
+    let value = arguments.required(0, "a duration in milliseconds, or a ref to one")?;
     let Some(milliseconds) = timing::time(arguments, &value)? else {
         let got = arguments.describe(&value);
         return Err(arguments.refuse(format!(
-            "`delay` needs a time in milliseconds, or one such as \"30s\", got {got}"
+            "`delay` expects a number of milliseconds or a duration such as \"30s\", got {got}"
         )));
     };
     Ok(arguments
@@ -205,8 +206,8 @@ fn end_value<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Recipe, Trap> {
     if super::has_function(&recipe) {
         let name = arguments.name;
         return Err(arguments.refuse_with(
-            format!("`{name}` got a function where it takes a value"),
-            format!("say what it reads: `{name}(readState(handle, value => …))`"),
+            format!("`{name}` expects a value, got a function"),
+            format!("to compute the value at run time, use `{name}(readState(handle, value => …))`"),
         ));
     }
     Ok(recipe)

@@ -1,7 +1,7 @@
-//! The options of `act` that say when and by what a worker is started, and how long it is kept: `schedule`,
-//! `missed`, `overlap`, `subscribe`, `idle`, `retention`.
+//! Parses the `act` options that control an instance's lifecycle: `schedule`, `missed`, `overlap`, `subscribe`, `idle`
+//! and `retention`.
 //!
-//! `act` asks here. What is read is checked, so that whoever hosts instances finds nothing wrong with it.
+//! The options are fully validated here, so the runtime never sees an invalid value.
 
 use vm::codes;
 use vm::commands::options::{Subscription, WorkerOptions};
@@ -13,8 +13,7 @@ use vm::source::diagnostic::Diagnostic;
 use super::super::arguments::Arguments;
 use super::timing;
 
-/// Reads an option that `act` does not read itself; `missed` and `overlap` belong to the schedule and wait for
-/// [`fit`].
+/// Reads one lifecycle option. `missed` and `overlap` depend on the schedule and are read by [`validate`].
 pub(super) fn read<'p>(
     arguments: &Arguments<'_, '_, '_, 'p>,
     name: &str,
@@ -31,7 +30,7 @@ pub(super) fn read<'p>(
     Ok(())
 }
 
-/// Checks what belongs together, and gives the schedule what becomes of times that start no run.
+/// Checks combinations of options, and applies `missed` and `overlap` to the schedule.
 pub(super) fn fit<'p>(
     arguments: &Arguments<'_, '_, '_, 'p>,
     given: &[(String, Value<'p>)],
@@ -42,16 +41,16 @@ pub(super) fn fit<'p>(
         return Err(refuse(
             arguments,
             "schedule",
-            "a daemon runs always, so it cannot have a `schedule`",
-            "leave `daemon` out: each time of the schedule starts a run; or use `delay` in a loop",
+            "a daemon cannot have a `schedule` because it is always running",
+            "remove `daemon` to start a run at each scheduled time, or use `delay` in a loop",
         ));
     }
     if option("limit").is_some() && options.daemon {
         return Err(refuse(
             arguments,
             "limit",
-            "a daemon has one run that does not end, so it cannot have a `limit`",
-            "leave `daemon` out: each message to the name starts a run",
+            "a daemon cannot have a `limit` because its run never ends",
+            "remove `daemon` to start a run for each message sent to the worker",
         ));
     }
     let missed = option("missed").map(|(_, value)| missed_ticks(arguments, value));
@@ -62,16 +61,16 @@ pub(super) fn fit<'p>(
         return Err(refuse(
             arguments,
             "missed",
-            "`missed` says what becomes of missed times of a `schedule`, and there is none",
-            "say when: `schedule: \"0 6 * * *\"`, or leave `missed` out",
+            "the option `missed` requires a `schedule`",
+            "add a schedule such as `schedule: \"0 6 * * *\"`, or remove `missed`",
         ));
     }
     if overlap.is_some() && option("schedule").is_none() {
         return Err(refuse(
             arguments,
             "overlap",
-            "`overlap` says whether a time of a `schedule` starts a run while another works, and there is none",
-            "say when: `schedule: \"0 6 * * *\"`, or limit all runs with `limit: { runs: 1 }`",
+            "the option `overlap` requires a `schedule`",
+            "add a schedule such as `schedule: \"0 6 * * *\"`, or limit all runs with `limit: { runs: 1 }`",
         ));
     }
     if let Some(schedule) = &mut options.schedule {
@@ -85,9 +84,9 @@ fn schedule<'p>(
     arguments: &Arguments<'_, '_, '_, 'p>,
     value: &Value<'p>,
 ) -> Result<Schedule, Trap> {
-    const EXPECTED: &str = "the text of a cron: \"0 6 * * *\", or \"TZ=Europe/Berlin 0 6 * * *\"";
+    const EXPECTED: &str = "a cron expression such as \"0 6 * * *\" or \"TZ=Europe/Berlin 0 6 * * *\"";
     let hint =
-        "zones have English names, such as `Europe/Zurich`, and fields use plain spaces and `-`";
+        "use English time zone names such as `Europe/Zurich`, and plain spaces and `-` in the fields";
     require_ascii(arguments, "schedule", value, hint)?;
     let Some(text) = text(value) else {
         return Err(arguments.bad_option("schedule", EXPECTED, value));
@@ -95,23 +94,23 @@ fn schedule<'p>(
     let schedule = Schedule::parse(text, Missed::default()).map_err(|error| {
         let hint = match error {
             ScheduleError::Zone { .. } => {
-                "zones have the names of places, such as `Europe/Berlin` and `America/New_York`; the list is \
+                "use an IANA time zone name such as `Europe/Berlin` or `America/New_York`; see \
                  https://en.wikipedia.org/wiki/List_of_tz_database_time_zones"
             }
-            ScheduleError::Never(_) => "no year has that day: give another day or month",
+            ScheduleError::Never(_) => "this date does not exist in any year; change the day or the month",
             ScheduleError::Pattern { .. } => {
-                "minute, hour, day of the month, month, day of the week: `0 6 * * 1-5` is six o'clock \
-                 on working days, in UTC or behind `TZ=Europe/Berlin `"
+                "the fields are minute, hour, day of month, month and day of week: `0 6 * * 1-5` is 06:00 on \
+                 weekdays, in UTC unless prefixed with a time zone such as `TZ=Europe/Berlin`"
             }
         };
         refuse(arguments, "schedule", &error.to_string(), hint)
     })?;
     if let Some((zone, seasonal, fixed)) = schedule.ambiguous_zone() {
         let message = format!(
-            "`{zone}` has no daylight saving time: in summer, runs start an hour late by the clocks of {seasonal}"
+            "`{zone}` has no daylight saving time, so in summer runs start an hour later in {seasonal} local time"
         );
         let hint = format!(
-            "write `TZ={seasonal}` to follow the clocks, or `TZ={fixed}` to keep the offset all year"
+            "use `TZ={seasonal}` to follow daylight saving time, or `TZ={fixed}` for a fixed offset"
         );
         let lint = Diagnostic::lint(codes::FIXED_ZONE, arguments.span, message);
         arguments.stage.add_lint(lint.with_hint(hint));
@@ -119,7 +118,7 @@ fn schedule<'p>(
     Ok(schedule)
 }
 
-/// Names the first character outside ASCII, which may be invisible or look like another.
+/// Reports the first non-ASCII character, which may be invisible or look like an ASCII one.
 fn require_ascii<'p>(
     arguments: &Arguments<'_, '_, '_, 'p>,
     option: &str,
@@ -132,7 +131,7 @@ fn require_ascii<'p>(
     };
     let code = u32::from(stray);
     let message =
-        format!("the option `{option}` allows only ASCII, and contains `{stray}` (U+{code:04X})");
+        format!("the option `{option}` must be ASCII, but contains `{stray}` (U+{code:04X})");
     Err(refuse(arguments, option, &message, hint))
 }
 
@@ -163,8 +162,8 @@ fn subscription<'p>(
     arguments: &Arguments<'_, '_, '_, 'p>,
     value: &Value<'p>,
 ) -> Result<Subscription, Trap> {
-    const EXPECTED: &str = "a subject of the bus, or \"jetstream:STREAM\"";
-    let hint = "match that word with a wildcard, as in `orders.*`";
+    const EXPECTED: &str = "a NATS subject or \"jetstream:STREAM\"";
+    let hint = "match that token with a wildcard, as in `orders.*`";
     require_ascii(arguments, "subscribe", value, hint)?;
     let Some(text) = text(value) else {
         return Err(arguments.bad_option("subscribe", EXPECTED, value));
@@ -173,7 +172,7 @@ fn subscription<'p>(
         refuse(
             arguments,
             "subscribe",
-            &format!("`{text}` cannot be subscribed to"),
+            &format!("cannot subscribe to `{text}`"),
             hint,
         )
     };

@@ -1,4 +1,4 @@
-//! The option `limit` of `act`: how many runs of a worker there are at a time, and how many begin in a time.
+//! Parses the `limit` option of `act`: a worker's concurrency limit and start rate limit.
 
 use vm::data::Data;
 use vm::data::value::Value;
@@ -7,13 +7,13 @@ use vm::error::Trap;
 use super::super::arguments::Arguments;
 use super::timing;
 
-/// Runs at a time at most.
+/// Maximum value of `runs`.
 const RUNS_MAX: f64 = 1000.0;
 
-/// Starts in a time at most.
+/// Maximum value of `starts`.
 const STARTS_MAX: f64 = 1_000_000.0;
 
-/// What the gate of the worker is told.
+/// Returns the rule that each run sends to the worker's limiter.
 pub(super) fn limit<'p>(
     arguments: &mut Arguments<'_, '_, '_, 'p>,
     value: &Value<'p>,
@@ -38,7 +38,7 @@ pub(super) fn limit<'p>(
     let has = |wanted: &str| rule.iter().any(|(option, _)| option == wanted);
     if has("starts") != has("every") || !(has("runs") || has("starts")) {
         let what =
-            "`limit` has to say how many runs there are at a time, or how many begin in which time";
+            "`limit` requires `runs`, or both `starts` and `every`";
         let hint = "for example `limit: { runs: 5 }`, or `limit: { starts: 100, every: '1m' }`";
         return Err(arguments.refuse_option("limit", what, Some(hint.to_owned())));
     }
@@ -60,7 +60,7 @@ fn count<'p>(
             Ok(Data::Number(count.get()))
         }
         _ => {
-            let expected = format!("a whole number from 1 to {most}");
+            let expected = format!("an integer from 1 to {most}");
             Err(arguments.bad_option(option, &expected, value))
         }
     }

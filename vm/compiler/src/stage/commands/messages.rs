@@ -1,4 +1,4 @@
-//! `send`, `waitFor`, `when`.
+//! Implements `send`, `waitFor` and `when`.
 //!
 //! A message may be a ref, or a literal with refs at any depth.
 
@@ -17,15 +17,15 @@ pub(super) fn send<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, 
     let target = target(arguments)?;
     let Some(message) = arguments.optional(1) else {
         return Err(arguments.refuse_with(
-            "`send` needs a message",
+            "`send` requires a message",
             "for example `send(Ledger, { type: 'ADD' })`",
         ));
     };
     let message = arguments.operand(&message)?;
     if super::has_function(&message) {
         return Err(arguments.refuse_with(
-            "a message cannot hold a function",
-            "say what it reads: `send(X, readState(handle, value => …))`",
+            "a message cannot contain a function",
+            "to compute the message at run time, use `send(X, readState(handle, value => …))`",
         ));
     }
     let timing = match arguments.optional(2) {
@@ -40,7 +40,7 @@ pub(super) fn send<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, 
         .command(Action::Send { target, message }, arguments.span))
 }
 
-/// The first argument as a target: an address, a worker, or a ref.
+/// Reads the first argument as a target: an address, a worker or a ref.
 pub(super) fn target<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Recipe, Trap> {
     let value = arguments.required(0, "a target")?;
     refuse_as_worker(arguments, &value)?;
@@ -56,16 +56,17 @@ pub(super) fn target<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Recipe, T
         Value::Frozen(data @ Data::Address(_)) => Ok(Recipe::Constant((*data).clone())),
         Value::Text(text) => Err(arguments.refuse_with(
             format!(
-                "`{}` needs an address, got the string '{text}'",
+                "`{}` expects an address, got the string '{text}'",
                 arguments.name
             ),
-            format!("write the name itself, or `worker('{text}')`"),
+            format!("write the name without quotes, or use `worker('{text}')`"),
         )),
         other => {
             let got = arguments.describe(other);
             Err(arguments.refuse_with(
-                format!("`{}` needs an address, got {got}", arguments.name),
-                "a target is a name that begins with a capital letter, `outbox`, `self`, a child, `worker(\"Name\", key)`, `sender(handle)`, or a ref to one of them",
+                format!("`{}` expects an address, got {got}", arguments.name),
+                "a target is a capitalized name, `outbox`, `self`, a child, `worker(\"Name\", key)`, \
+                 `sender(handle)`, or a ref to one of these",
             ))
         }
     }
@@ -73,7 +74,7 @@ pub(super) fn target<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Recipe, T
 
 pub(super) fn wait_for<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {
     let predicate =
-        arguments.function(0, "a predicate: a function from a message to true or false")?;
+        arguments.function(0, "a predicate function that tests a message")?;
     let mut timing = Timing::default();
     let (then, options) = continuation_and_options(arguments, 1)?;
     if let Some(options) = options {
@@ -99,8 +100,8 @@ pub(super) fn wait_for<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'
 
 pub(super) fn when<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {
     let predicate =
-        arguments.function(0, "a predicate: a function from a message to true or false")?;
-    let matched = arguments.required(1, "a command for a message that matches")?;
+        arguments.function(0, "a predicate function that tests a message")?;
+    let matched = arguments.required(1, "a command to run if the message matches")?;
     let otherwise = arguments.optional(2);
     Ok(arguments.stage.tables.borrow_mut().command(
         Action::When {

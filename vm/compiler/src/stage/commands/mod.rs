@@ -1,6 +1,5 @@
-//! The functions of the language: each records a command, a ref, an address or a worker.
-//!
-//! The build stage's host calls them; expansion makes trees of what they record. One file per family.
+//! Implements the script API. Each function records a command, ref, address or worker, which expansion later assembles
+//! into trees.
 
 mod act;
 mod calls;
@@ -29,10 +28,10 @@ use super::tables::{Action, Jump, Kind};
 use crate::stage::Stage;
 use crate::tree::Label;
 
-/// The functions that `act` gives its factory, as `HostRef::index` numbers them.
+/// The helper functions passed to a worker's factory, indexed by `HostRef::index`.
 pub(super) const HELPERS: [&str; 3] = ["complete", "fail", "self"];
 
-/// Calls a function of the language.
+/// Calls a script API function.
 pub(super) fn call<'p>(
     stage: &Stage<'_, 'p>,
     machine: &mut Machine<'p>,
@@ -83,12 +82,12 @@ pub(super) fn call<'p>(
         "waitForValue" => reactive::wait_for_value(&mut arguments),
         _ => Err(Trap::fatal(
             codes::UNKNOWN_NAME,
-            format!("`{name}` is not part of the language"),
+            format!("`{name}` is not part of the script API"),
         )),
     }
 }
 
-/// Calls a function of `act`'s second parameter.
+/// Calls a helper from the factory's second parameter.
 pub(super) fn call_helper<'p>(
     stage: &Stage<'_, 'p>,
     machine: &mut Machine<'p>,
@@ -112,7 +111,7 @@ pub(super) fn call_helper<'p>(
     }
 }
 
-/// How many arguments a function of the language takes at most.
+/// Returns the maximum number of arguments of a script API function.
 fn taken(name: &str) -> usize {
     match name {
         "noop" | "self" => 0,
@@ -120,7 +119,7 @@ fn taken(name: &str) -> usize {
         | "sender" | "whileLoop" => 1,
         "forEach" | "send" | "waitFor" | "when" | "whenState" | "withState" => 3,
         "call" | "spawn" | "waitForValue" => 4,
-        // These say themselves what they take instead.
+        // These report extra arguments with their own messages.
         "reactive" | "sequence" => usize::MAX,
         _ => 2,
     }
@@ -150,11 +149,11 @@ pub(super) fn jump<'p>(
     }
     match known {
         Some(jump) => Ok(stage.tables.borrow_mut().command(Action::Jump(jump), span)),
-        None => Err(Trap::fatal(codes::HOST_MISUSE, "a jump that is not there")),
+        None => Err(Trap::fatal(codes::HOST_MISUSE, "invalid jump reference")),
     }
 }
 
-/// `loop.break` and `loop.continue`; the loop's number is its label.
+/// Reads `loop.break` or `loop.continue`. The loop's index is its label.
 pub(super) fn loop_property<'p>(
     stage: &Stage<'_, 'p>,
     label: u32,
@@ -168,7 +167,7 @@ pub(super) fn loop_property<'p>(
     Some(stage.tables.borrow_mut().jump(jump))
 }
 
-/// `done` of what `forEach` gives its function besides the item; the number of the loop is its label.
+/// Reads `done` from the second parameter of a `forEach` callback. The loop's index is its label.
 pub(super) fn item_property<'p>(
     stage: &Stage<'_, 'p>,
     label: u32,
@@ -179,12 +178,12 @@ pub(super) fn item_property<'p>(
     is_done.then(|| stage.tables.borrow_mut().jump(jump))
 }
 
-/// Whether a value is the handle of a state or message, or another ref.
+/// Returns whether a value is a ref, such as a state or message handle.
 fn is_ref<'p>(value: &Value<'p>) -> bool {
     matches!(value, Value::Host(host) if Kind::of(*host) == Some(Kind::Ref))
 }
 
-/// Whether a message or config has a function in it.
+/// Returns whether a message or config contains a function.
 fn has_function(recipe: &super::tables::Recipe) -> bool {
     use super::tables::Recipe;
     match recipe {
@@ -198,7 +197,7 @@ fn has_function(recipe: &super::tables::Recipe) -> bool {
     }
 }
 
-/// A continuation that may be left out, and options that may follow it.
+/// Reads an optional continuation and the optional options object after it.
 fn continuation_and_options<'p>(
     arguments: &Arguments<'_, '_, '_, 'p>,
     at: usize,
@@ -213,7 +212,7 @@ fn continuation_and_options<'p>(
     }
 }
 
-/// The refusal of a reactive function where a worker is expected.
+/// Fails if `value` is a reactive function rather than a worker.
 fn refuse_as_worker<'p>(
     arguments: &Arguments<'_, '_, '_, 'p>,
     value: &Value<'p>,
@@ -229,11 +228,12 @@ fn refuse_as_worker<'p>(
         return Ok(());
     }
     let what = format!(
-        "`{}` got a reactive function, which takes no messages and is not started",
+        "`{}` expects a worker, got a reactive function",
         arguments.name
     );
     let diagnostic = Diagnostic::error(codes::REACTIVE_MISUSED, arguments.span, what);
     Err(Trap::refused(diagnostic.with_hint(
-        "read it: `waitForValue(Name(…), value => true, value => …)`, or `get(Name(…))` in another one",
+        "read its result with `waitForValue(Name(…), value => true, value => …)`, or with `get(Name(…))` in \
+         another reactive function",
     )))
 }

@@ -1,7 +1,7 @@
-//! `reactive`, `stateOf`, `effect`, `clock` and `waitForValue`.
+//! Implements `reactive`, `stateOf`, `effect`, `clock` and `waitForValue`.
 //!
-//! A reactive function is a worker that is read instead of sent to. A source is an object with parts that
-//! may be refs; what it means is decided when the command runs.
+//! A reactive function is recorded as a worker that is read rather than sent messages. A source is an object whose
+//! fields may be refs; it is resolved when the command runs.
 
 use vm::codes;
 use vm::commands::options::WorkerOptions;
@@ -30,19 +30,19 @@ pub(super) fn reactive<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'
     if !function.is_function() {
         let got = arguments.describe(&function);
         return Err(arguments.refuse_with(
-            format!("`reactive` needs a function, got {got}"),
-            "write `reactive((get, user) => get(stateOf(worker(\"Account\", user), \"balance\")))`",
+            format!("`reactive` expects a function, got {got}"),
+            "for example `reactive((get, user) => get(stateOf(worker(\"Account\", user), \"balance\")))`",
         ));
     }
     if arguments.optional(1).is_some() {
         return Err(arguments.refuse_with(
             "`reactive` takes one function and no options",
-            "what it reads decides when it is computed again",
+            "remove the options; the function is recomputed whenever a source that it reads changes",
         ));
     }
     if arguments.stage.sealed.get() {
         return Err(arguments.refuse_with(
-            "`reactive` is called inside the factory of a worker or command",
+            "`reactive` cannot be called while a worker is being built",
             "declare the reactive function at the top level of the module",
         ));
     }
@@ -66,7 +66,7 @@ pub(super) fn reactive<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'
     Ok(host(Kind::Worker, tables.workers.len() - 1))
 }
 
-/// `Exposure(user)`: the source that a reactive function of this module is for some arguments.
+/// Returns the source for a call such as `Exposure(user)` to a reactive function of this module.
 pub(in super::super) fn apply<'p>(
     stage: &Stage<'_, 'p>,
     machine: &mut Machine<'p>,
@@ -82,14 +82,15 @@ pub(in super::super) fn apply<'p>(
     if is_reactive {
         return result_source(machine, Value::Host(worker), values);
     }
-    let what = "a worker is called, and only a reactive function can be";
+    let what = "cannot call a worker as a function; only reactive functions are callable";
     let diagnostic = Diagnostic::error(codes::REACTIVE_MISUSED, span, what);
     Err(Trap::refused(diagnostic.with_hint(
-        "ask it with `call(Worker, message, reply => …)`, or read its state: `stateOf(worker(\"Name\", key), \"state\")`",
+        "send it a request with `call(Worker, message, reply => …)`, or read its state with \
+         `stateOf(worker(\"Name\", key), \"state\")`",
     )))
 }
 
-/// `RiskOf(user)` of a reactive function that is deployed elsewhere.
+/// Returns the source for a call such as `RiskOf(user)` to a reactive function of another program.
 pub(in super::super) fn apply_name<'p>(
     machine: &mut Machine<'p>,
     name: &Address,
@@ -101,12 +102,12 @@ pub(in super::super) fn apply_name<'p>(
 
 pub(super) fn state_of<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {
     let of = of(arguments, "stateOf(worker(\"Account\", id), \"balance\")")?;
-    let name = arguments.required(1, "the name that `as` gave the state")?;
+    let name = arguments.required(1, "a state name (set with the `as` option)")?;
     let is_name = name.as_text().is_some_and(|name| !name.is_empty());
     if !is_name && !super::is_ref(&name) {
         let got = arguments.describe(&name);
         return Err(arguments.refuse(format!(
-            "`stateOf` needs the name that `as` gave the state, got {got}"
+            "`stateOf` expects a state name (set with the `as` option), got {got}"
         )));
     }
     state_source(arguments.machine, of, name)
@@ -126,13 +127,13 @@ pub(super) fn clock<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>,
         _ => {
             let got = arguments.describe(&period);
             Err(arguments.refuse(format!(
-                "`clock` needs whole milliseconds, 100 at least, got {got}"
+                "`clock` expects an integer number of milliseconds, at least 100, got {got}"
             )))
         }
     }
 }
 
-/// The first argument as an address; a ref may resolve to one.
+/// Reads the first argument as an address or a ref to one.
 fn of<'p>(arguments: Arg<'_, '_, '_, '_, 'p>, example: &str) -> Result<Value<'p>, Trap> {
     let value = arguments.required(0, "an address")?;
     refuse_as_worker(arguments, &value)?;
@@ -150,7 +151,7 @@ fn of<'p>(arguments: Arg<'_, '_, '_, '_, 'p>, example: &str) -> Result<Value<'p>
             let got = arguments.describe(other);
             let name = arguments.name;
             Err(arguments.refuse_with(
-                format!("`{name}` needs an address, got {got}"),
+                format!("`{name}` expects an address, got {got}"),
                 format!("for example `{example}`"),
             ))
         }
@@ -160,7 +161,7 @@ fn of<'p>(arguments: Arg<'_, '_, '_, '_, 'p>, example: &str) -> Result<Value<'p>
 pub(super) fn wait_for_value<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {
     let source = source(arguments)?;
     let predicate =
-        arguments.function(1, "a predicate: a function from a value to true or false")?;
+        arguments.function(1, "a predicate function that tests a value")?;
     let (then, options) = continuation_and_options(arguments, 2)?;
     let timing = match options {
         Some(options) => timing::read(arguments, &options, &["timeout", "otherwise"])?,
@@ -179,7 +180,7 @@ pub(super) fn wait_for_value<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<V
         .command(action, arguments.span))
 }
 
-/// The first argument as a source that a worker can wait for.
+/// Reads the first argument as a source that a worker can wait for.
 fn source<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Recipe, Trap> {
     let value = arguments.required(0, "a source")?;
     let kind = match &value {
@@ -198,23 +199,23 @@ fn source<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Recipe, Trap> {
         (Some("result" | "state"), _) => arguments.operand(&value),
         (Some("effect"), _) => Err(arguments.refuse_with(
             "`waitForValue` cannot wait for an effect",
-            "ask the service: `call(Service, request, reply => …)`, or read the effect in a reactive function",
+            "call the service with `call(Service, request, reply => …)`, or read the effect in a reactive function",
         )),
         (Some("clock"), _) => Err(arguments.refuse_with(
             "`waitForValue` cannot wait for a clock",
-            "wait with `delay(ms)`, or read the clock in a reactive function",
+            "use `delay(ms)`, or read the clock in a reactive function",
         )),
         (None, value) if super::is_ref(value) => arguments.operand(value),
         (_, Value::Host(found)) if Kind::of(*found) == Some(Kind::Worker) => {
             Err(arguments.refuse_with(
-                "`waitForValue` needs a source, got the function itself",
-                "call a reactive function with its arguments: `Exposure(\"ann\")`, `Total()`",
+                "`waitForValue` expects a source, got the function itself",
+                "call the reactive function with its arguments: `Exposure(\"ann\")`, `Total()`",
             ))
         }
         (_, other) => {
             let got = arguments.describe(other);
             Err(arguments.refuse_with(
-                format!("`waitForValue` needs a source, got {got}"),
+                format!("`waitForValue` expects a source, got {got}"),
                 SOURCES,
             ))
         }

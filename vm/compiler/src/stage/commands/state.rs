@@ -1,6 +1,6 @@
-//! `withState`, `modifyState`, `readState`, `computeState`.
+//! Implements `withState`, `modifyState`, `readState` and `computeState`.
 //!
-//! The last two make refs, which nest.
+//! The last two create refs, which can be nested.
 
 use vm::data::value::{HostRef, Value};
 use vm::error::Trap;
@@ -13,18 +13,18 @@ use crate::tree::FunctionId;
 type Arg<'x, 'a, 's, 'm, 'p> = &'x mut Arguments<'a, 's, 'm, 'p>;
 
 pub(super) fn with_state<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {
-    let given = arguments.required(0, "an initialiser")?;
+    let given = arguments.required(0, "an initializer")?;
     if !given.is_function() && !super::is_ref(&given) {
         let got = arguments.describe(&given);
         return Err(arguments.refuse_with(
-            format!("`withState` needs a function that makes the first state, got {got}"),
-            "write `withState(() => …, handle => …)`",
+            format!("`withState` expects a function that returns the initial state, got {got}"),
+            "use `withState(() => …, handle => …)`",
         ));
     }
-    let initial = arguments.function(0, "an initialiser")?;
+    let initial = arguments.function(0, "an initializer")?;
     let body = arguments.required(
         1,
-        "a command for its block, or a function from the handle to one",
+        "a command, or a function that takes the state handle and returns one",
     )?;
     let options = options(arguments)?;
     let version = match (options.version, options.migrate) {
@@ -32,8 +32,8 @@ pub(super) fn with_state<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value
         (None, None) => None,
         (None, Some(_)) => {
             return Err(arguments.refuse_with(
-                "`migrate` needs a `version`: it runs for values of another one",
-                "write `{ version: 2, migrate: old => ({ ...old, limit: 5 }) }`",
+                "the option `migrate` requires a `version`",
+                "for example `{ version: 2, migrate: old => ({ ...old, limit: 5 }) }`",
             ));
         }
     };
@@ -71,7 +71,7 @@ fn options<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<StateOptions, Trap>
                     read.version = Some(number as u32);
                     continue;
                 }
-                _ => "a whole number from 1 on",
+                _ => "a positive integer",
             },
             ("migrate", value) if value.is_function() => {
                 let function = arguments.stage.tables.borrow_mut();
@@ -79,8 +79,8 @@ fn options<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<StateOptions, Trap>
                 read.migrate = Some(Recipe::Function(function));
                 continue;
             }
-            ("migrate", _) => "a function from the old value to the new one",
-            _ => "a string that is not empty",
+            ("migrate", _) => "a function that converts the old value to the new one",
+            _ => "a non-empty string",
         };
         return Err(arguments.bad_option(&option, expected, &value));
     }
@@ -88,17 +88,17 @@ fn options<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<StateOptions, Trap>
 }
 
 pub(super) fn modify_state<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {
-    let handle = arguments.required(0, "the handle of a state")?;
+    let handle = arguments.required(0, "a state handle")?;
     let Some(handle) = state_handle(arguments, &handle) else {
         let got = arguments.describe(&handle);
         return Err(arguments.refuse_with(
-            format!("`modifyState` needs the handle of a state, got {got}"),
-            "take it from `withState(() => …, handle => …)`",
+            format!("`modifyState` expects a state handle, got {got}"),
+            "use the handle from `withState(() => …, handle => …)`",
         ));
     };
-    let given = arguments.required(1, "an updater: a function from the state to the next")?;
+    let given = arguments.required(1, "an updater function that returns the next state")?;
     let two_steps = is_two_step_literal(arguments, &given);
-    let updater = arguments.function(1, "an updater: a function from the state to the next")?;
+    let updater = arguments.function(1, "an updater function that returns the next state")?;
     let action = Action::ModifyState {
         handle,
         updater,
@@ -124,7 +124,7 @@ fn state_handle<'p>(arguments: &Arguments<'_, '_, '_, 'p>, value: &Value<'p>) ->
     (is_ref && is_state).then_some(*host)
 }
 
-/// Whether the updater is a literal in this call whose body is again a function.
+/// Returns whether the updater is a curried function literal written inside this call.
 fn is_two_step_literal<'p>(arguments: &Arguments<'_, '_, '_, 'p>, updater: &Value<'p>) -> bool {
     let Value::Closure(id) = updater else {
         return false;
@@ -149,7 +149,7 @@ pub(super) fn read_state<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value
     let selector = run_function(
         arguments,
         1,
-        "a selector: a function from the value to what is read",
+        "a selector function",
     )?;
     Ok(arguments
         .stage
@@ -164,7 +164,7 @@ pub(super) fn compute_state<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Va
         Value::Array(id) => arguments.machine.heap.array(*id).to_vec(),
         single => vec![*single],
     };
-    // Constants may stand beside refs; alone there would be nothing to read.
+    // Constants are allowed among the sources, but at least one source must be a ref.
     if let Some(other) = sources
         .first()
         .filter(|_| !sources.iter().any(super::is_ref))
@@ -177,14 +177,14 @@ pub(super) fn compute_state<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Va
         .collect::<Result<Vec<Recipe>, Trap>>()?;
     if sources.iter().any(super::has_function) {
         return Err(arguments.refuse_with(
-            "`computeState` got a function among its refs",
-            "the functions of the script are known to the combiner: call it there",
+            "the sources of `computeState` cannot contain a function",
+            "call the function directly from the combiner",
         ));
     }
     let combiner = run_function(
         arguments,
         1,
-        "a combiner: a function from the values to the result",
+        "a combiner function",
     )?;
     Ok(arguments
         .stage
@@ -201,7 +201,7 @@ fn run_function<'p>(
     let value = arguments.required(index, what)?;
     if !value.is_function() {
         let got = arguments.describe(&value);
-        return Err(arguments.refuse(format!("`{}` needs {what}, got {got}", arguments.name)));
+        return Err(arguments.refuse(format!("`{}` expects {what}, got {got}", arguments.name)));
     }
     Ok(arguments
         .stage
@@ -213,7 +213,7 @@ fn run_function<'p>(
 fn not_a_ref<'p>(arguments: &Arguments<'_, '_, '_, 'p>, value: &Value<'p>) -> Trap {
     let got = arguments.describe(value);
     arguments.refuse_with(
-        format!("`{}` reads refs, got {got}", arguments.name),
-        "a ref is the handle of a state or message, `config`, or the result of `readState` or `computeState`",
+        format!("`{}` expects a ref, got {got}", arguments.name),
+        "a ref is a state or message handle, `config`, or the result of `readState` or `computeState`",
     )
 }

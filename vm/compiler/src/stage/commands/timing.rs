@@ -1,8 +1,7 @@
-//! The options that say how long a command waits, how often it tries and what it does meanwhile: `timeout`, `otherwise`,
-//! `retry`, `key`, `progress`.
+//! Parses command options such as `timeout`, `otherwise`, `retry`, `key` and `progress`.
 //!
-//! Commands that wait ask here. A time is written in the same forms everywhere: milliseconds, or a text such as
-//! `"30s"`. Those of a retry are known when the script is deployed; a timeout may be a ref.
+//! A duration is a number of milliseconds or a string such as `"30s"`. Retry durations must be known at deploy time; a
+//! timeout may be a ref.
 
 use vm::commands::instruction::Retry;
 use vm::commands::options::{
@@ -16,31 +15,30 @@ use super::super::arguments::Arguments;
 use super::super::tables::{Debounce, Recipe, TimeoutSpec};
 use crate::tree::{FunctionId, Others, Tries};
 
-/// The most attempts that can be asked for.
+/// Maximum value of `attempts`.
 const ATTEMPTS_MAX: f64 = 1_000_000.0;
 
-/// How long a call waits that says what is done when its time is over, and not when that is: a day, as long as a service
-/// is asked.
+/// Default timeout of a call with `otherwise` or `retry`: one day, which is also how long a service request is retried.
 const CALL_MS: f64 = 86_400_000.0;
 
-/// What the options of a command say.
+/// The parsed options of a command.
 #[derive(Default)]
 pub(super) struct Timing<'p> {
     pub(super) timeout: Option<TimeoutSpec<'p>>,
     pub(super) retry: Option<Tries>,
-    /// The key that the script gives the step.
+    /// The key that identifies the step to a service.
     pub(super) key: Option<Recipe>,
-    /// The name by which a migration recognises the step.
+    /// The name that identifies the step in a migration.
     pub(super) name: Option<String>,
-    /// What becomes of other messages.
+    /// The policy for messages that do not match.
     pub(super) others: Others,
-    /// How long no other message may come before the wait is over.
+    /// The quiet period that must pass before the wait completes.
     pub(super) debounce: Option<Debounce>,
-    /// What is done with what a service tells of its progress.
+    /// The handler for a service's progress reports.
     pub(super) progress: Option<Value<'p>>,
 }
 
-/// Reads the options of a command, of which `known` are allowed.
+/// Reads the options of a command. Only those in `known` are allowed.
 pub(super) fn read<'p>(
     arguments: &mut Arguments<'_, '_, '_, 'p>,
     options: &Value<'p>,
@@ -73,7 +71,7 @@ pub(super) fn read<'p>(
         };
         arguments.go_on(read)?;
     }
-    // Only a call is tried again. It ends after a day where it does not say when.
+    // Only `call` accepts `retry`, and only `call` has a default timeout.
     let is_call = known.contains(&"retry");
     if is_call && (otherwise.is_some() || retry.is_some()) {
         milliseconds = milliseconds.or(Some(Recipe::Constant(Data::from(CALL_MS))));
@@ -87,7 +85,7 @@ pub(super) fn read<'p>(
         (None, Some(_)) => {
             return Err(arguments.refuse_with(
                 format!("`{}` has `otherwise` without `timeout`", arguments.name),
-                "say after how many milliseconds: `{ timeout: 1000, otherwise: … }`",
+                "add a timeout: `{ timeout: 1000, otherwise: … }`",
             ));
         }
     };
@@ -102,7 +100,7 @@ pub(super) fn read<'p>(
     })
 }
 
-/// The option `debounce` of a wait: a time, or `{ quiet, most }`.
+/// Reads the `debounce` option: a duration or `{ quiet, most }`.
 fn debounce<'p>(
     arguments: &mut Arguments<'_, '_, '_, 'p>,
     value: &Value<'p>,
@@ -128,7 +126,7 @@ fn debounce<'p>(
     }
 }
 
-/// The option `others` of a wait, and of a worker for all of its waits.
+/// Reads the `others` option of a wait, or a worker's default for it.
 pub(super) fn others<'p>(
     arguments: &Arguments<'_, '_, '_, 'p>,
     value: &Value<'p>,
@@ -140,7 +138,7 @@ pub(super) fn others<'p>(
     }
 }
 
-/// The option `key` of `call` and `send`: which step it is to a service, however its message differs.
+/// Reads the `key` option of `call` and `send`, which identifies the step to a service even if the message changes.
 fn step_key<'p>(
     arguments: &mut Arguments<'_, '_, '_, 'p>,
     value: &Value<'p>,
@@ -155,21 +153,21 @@ fn step_key<'p>(
     }
     let got = arguments.describe(value);
     let message = format!(
-        "the option `key` has to be a string that is not empty, an integer, or a ref to one, got {got}"
+        "the option `key` must be a non-empty string, an integer or a ref to one, got {got}"
     );
     let hint = "for example `key: readState(order, o => o.id)`".to_owned();
     Err(arguments.refuse_option("key", message, Some(hint)))
 }
 
-/// The option `as` of a `call` or `send`.
+/// Reads the `as` option of `call` and `send`.
 fn step_name<'p>(arguments: &Arguments<'_, '_, '_, 'p>, value: &Value<'p>) -> Result<String, Trap> {
     match value.as_text() {
         Some(name) if !name.is_empty() => Ok(name.to_string()),
-        _ => Err(arguments.bad_option("as", "a string that is not empty", value)),
+        _ => Err(arguments.bad_option("as", "a non-empty string", value)),
     }
 }
 
-/// The option `retry`, as for the restarts of a worker.
+/// Reads the `retry` option.
 pub(super) fn tries<'p>(
     arguments: &mut Arguments<'_, '_, '_, 'p>,
     value: &Value<'p>,
@@ -194,20 +192,20 @@ pub(super) fn tries<'p>(
     Ok(Tries { retry, unless })
 }
 
-/// The option `unless`: a function that says of an error whether no other try is of use.
+/// Reads the `unless` option: a predicate that identifies non-retryable errors.
 pub(super) fn is_final<'p>(
     arguments: &Arguments<'_, '_, '_, 'p>,
     value: &Value<'p>,
 ) -> Result<FunctionId, Trap> {
     if !value.is_function() {
-        let expected = "a function from an error to true or false";
+        let expected = "a predicate function that tests an error";
         return Err(arguments.bad_option("unless", expected, value));
     }
     let mut tables = arguments.stage.tables.borrow_mut();
     Ok(tables.function(*value, arguments.span))
 }
 
-/// A backoff with the option `most`: it grows up to that, also where it is a single time.
+/// Applies the `most` option. The backoff then grows up to that limit, even if it was given as a fixed duration.
 pub(super) fn up_to(backoff: Backoff, most_ms: Option<u64>) -> Backoff {
     let Some(max_ms) = most_ms else {
         return backoff;
@@ -227,7 +225,7 @@ pub(super) fn timeout<'p>(
     time.ok_or_else(|| arguments.bad_option("timeout", &expected(", or a ref to one"), value))
 }
 
-/// A time of a command: milliseconds, a text such as `"30s"`, or a ref to one; none where it is something else.
+/// Reads a duration: milliseconds, a string such as `"30s"`, or a ref. Returns `None` for other values.
 pub(super) fn time<'p>(
     arguments: &mut Arguments<'_, '_, '_, 'p>,
     value: &Value<'p>,
@@ -236,17 +234,17 @@ pub(super) fn time<'p>(
         let time_ms = text.as_ascii().and_then(duration_ms);
         return Ok(time_ms.map(|time_ms| Recipe::Constant(Data::from(time_ms as f64))));
     }
-    // The machine judges numbers: a time that is over is 0.
+    // The VM validates numbers at run time and treats a negative duration as 0.
     let is_time = value.as_number().is_some_and(|number| !number.is_nan()) || super::is_ref(value);
     is_time.then(|| arguments.operand(value)).transpose()
 }
 
-/// What a time has to be, in the words of an error.
+/// Describes the accepted duration formats for an error message.
 pub(super) fn expected(more: &str) -> String {
-    format!("a number of milliseconds, or a time such as {DURATION_FORMS}{more}")
+    format!("a number of milliseconds or a duration such as {DURATION_FORMS}{more}")
 }
 
-/// How often something is tried.
+/// Reads the `attempts` option.
 pub(super) fn attempts<'p>(
     arguments: &Arguments<'_, '_, '_, 'p>,
     value: &Value<'p>,
@@ -255,16 +253,17 @@ pub(super) fn attempts<'p>(
         Some(number) if number.fract() == 0.0 && (1.0..=ATTEMPTS_MAX).contains(&number) => {
             Ok(number as u32)
         }
-        _ => Err(arguments.bad_option("attempts", "a whole number from 1 to 1000000", value)),
+        _ => Err(arguments.bad_option("attempts", "an integer from 1 to 1000000", value)),
     }
 }
 
-/// The rests between attempts.
+/// Reads the `backoff` option.
 pub(super) fn backoff<'p>(
     arguments: &mut Arguments<'_, '_, '_, 'p>,
     value: &Value<'p>,
 ) -> Result<Backoff, Trap> {
-    const EXPECTED: &str = "\"exponential\", a number of milliseconds, a time such as \"10s\", or { first, factor, max }";
+    const EXPECTED: &str = "\"exponential\", a number of milliseconds, a duration such as \"10s\", or { first, \
+                         factor, max }";
     if let Some(rest_ms) = milliseconds(value) {
         return Ok(Backoff {
             first_ms: rest_ms,
@@ -295,7 +294,7 @@ fn factor<'p>(arguments: &Arguments<'_, '_, '_, 'p>, value: &Value<'p>) -> Resul
         Some(number) if number.fract() == 0.0 && (1.0..=1000.0).contains(&number) => {
             Ok(number as u32)
         }
-        _ => Err(arguments.bad_option("factor", "a whole number from 1 to 1000", value)),
+        _ => Err(arguments.bad_option("factor", "an integer from 1 to 1000", value)),
     }
 }
 
@@ -307,7 +306,7 @@ pub(super) fn rest<'p>(
     milliseconds(value).ok_or_else(|| arguments.bad_option(option, &expected(""), value))
 }
 
-/// A time that is known when a script is deployed, in milliseconds: from 0 to 100 years.
+/// Parses a constant duration of 0 to 100 years into milliseconds.
 pub(super) fn milliseconds(value: &Value<'_>) -> Option<u64> {
     match value.as_number() {
         Some(number) => (0.0..=vm::limits::DELAY_MAX_MS)

@@ -1,6 +1,6 @@
-//! `spawn`, `kill`, `cancel`, `worker`, `sender`: other workers and their addresses.
+//! Implements `spawn`, `kill`, `cancel`, `worker` and `sender`.
 //!
-//! A worker value as target means its name; only a worker value can be spawned.
+//! A worker value used as a target addresses the worker by name. Only worker values can be spawned.
 
 use vm::codes;
 use vm::data::value::{HostRef, Value};
@@ -23,8 +23,8 @@ pub(super) fn spawn<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>,
         other => {
             let got = arguments.describe(other);
             return Err(arguments.refuse_with(
-                format!("`spawn` needs a worker, got {got}"),
-                "give it the value that `act` returned, declared in this module",
+                format!("`spawn` expects a worker, got {got}"),
+                "pass a value returned by `act` in this module",
             ));
         }
     };
@@ -32,8 +32,8 @@ pub(super) fn spawn<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>,
     let config = arguments.operand(&config)?;
     if super::has_function(&config) {
         return Err(arguments.refuse_with(
-            "the config of a child cannot hold a function",
-            "send data, or read a ref: `spawn(X, readState(handle, value => …))`",
+            "the config of a child cannot contain a function",
+            "pass plain data or a ref: `spawn(X, readState(handle, value => …))`",
         ));
     }
     let (then, options) = super::continuation_and_options(arguments, 2)?;
@@ -55,7 +55,7 @@ pub(super) fn spawn<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>,
         .command(action, arguments.span))
 }
 
-/// Whether the end of a child is told, and what is done with it where that is waited for.
+/// Reads the options of `spawn`: the `watch` flag, and the result handlers if the parent waits for the child.
 fn spawn_options<'p>(
     arguments: Arg<'_, '_, '_, '_, 'p>,
     options: &Value<'p>,
@@ -74,12 +74,12 @@ fn spawn_options<'p>(
     }
     let refusal = match (&result, watch) {
         (Some(_), true) => Some((
-            "`watch` and `result` both tell the end of the child",
-            "leave `watch` out: `result` gets what the child completes with, `otherwise` why it failed",
+            "the options `watch` and `result` cannot be combined",
+            "remove `watch`; `result` receives the child's result and `otherwise` its error",
         )),
         (None, _) if timeout.is_some() || otherwise.is_some() => Some((
-            "`timeout` and `otherwise` are for a child whose `result` is waited for",
-            "say what is done with it: `{ result: value => …, otherwise: error => … }`",
+            "the options `timeout` and `otherwise` of `spawn` require `result`",
+            "add a result handler: `{ result: value => …, otherwise: error => … }`",
         )),
         _ => None,
     };
@@ -132,7 +132,7 @@ pub(super) fn worker<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>
     else {
         let got = arguments.describe(&name);
         return Err(arguments.refuse(format!(
-            "`worker` needs a name, a string that is not empty, got {got}"
+            "`worker` expects a non-empty string as the name, got {got}"
         )));
     };
     let key = match arguments.optional(1) {
@@ -159,7 +159,7 @@ pub(super) fn worker<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>
             .place(PlaceSpec::Keyed { name, key })),
         _ => {
             Err(arguments
-                .refuse("the key of `worker` has to be a string, an integer, or a ref to one"))
+                .refuse("the key of `worker` must be a string, an integer or a ref to one"))
         }
     }
 }
@@ -170,9 +170,9 @@ pub(super) fn sender<'p>(arguments: &Arguments<'_, '_, '_, 'p>) -> Result<Value<
     Ok(tables.place(PlaceSpec::Sender(handle)))
 }
 
-/// The first argument as the handle of a message.
+/// Reads the first argument as a message handle.
 pub(super) fn message_handle<'p>(arguments: &Arguments<'_, '_, '_, 'p>) -> Result<HostRef, Trap> {
-    let handle = arguments.required(0, "the handle of a message")?;
+    let handle = arguments.required(0, "a message handle")?;
     let tables = arguments.stage.tables.borrow();
     if let Value::Host(host) = &handle
         && Kind::of(*host) == Some(Kind::Ref)
@@ -187,10 +187,10 @@ pub(super) fn message_handle<'p>(arguments: &Arguments<'_, '_, '_, 'p>) -> Resul
     let got = arguments.describe(&handle);
     Err(arguments.refuse_with(
         format!(
-            "`{}` needs the handle of a message, got {got}",
+            "`{}` expects a message handle, got {got}",
             arguments.name
         ),
-        "take it from `waitFor(predicate, message => …)`",
+        "use the handle from `waitFor(predicate, message => …)`",
     ))
 }
 

@@ -1,6 +1,6 @@
-//! `parallel` and `race`: the branches, in the order of the text.
+//! Expands the branches of `parallel` and `race` in source order.
 //!
-//! A message that comes into scope in one branch is not in the scope of another.
+//! A message received in one branch is not in scope in another.
 
 use vm::codes;
 use vm::data::value::Value;
@@ -11,7 +11,6 @@ use super::{Expanded, Expander};
 use crate::tree::CommandKind;
 
 impl<'p> Expander<'_, '_, 'p> {
-    /// Branches that run side by side.
     pub(super) fn parallel(
         &mut self,
         race: bool,
@@ -21,10 +20,10 @@ impl<'p> Expander<'_, '_, 'p> {
         let name = if race { "race" } else { "parallel" };
         let elements = self.elements(branches, &[], name, span)?;
         if race && elements.is_empty() {
-            let message = "a `race` without branches would never end";
+            let message = "a `race` without branches would never finish";
             let diagnostic = Diagnostic::error(codes::BAD_ARGUMENT, span, message);
             return Err(Box::new(
-                diagnostic.with_hint("give it at least one command"),
+                diagnostic.with_hint("pass at least one command"),
             ));
         }
         let branches = elements

@@ -1,7 +1,7 @@
-//! `sequence` and `when`: what comes after what, and which message is in scope.
+//! Expands `sequence` and `when`, and tracks the messages in scope.
 //!
-//! A `waitFor` without continuation keeps its message for the rest of its sequence where the shorthand
-//! `…Handle` refers to it: the rest then becomes its continuation.
+//! If a `…Handle` shorthand refers to the message of a `waitFor` without a continuation, the rest of the sequence
+//! becomes its continuation.
 
 use vm::codes;
 use vm::commands::instruction::Handle;
@@ -16,7 +16,6 @@ use super::{Expanded, Expander, handle_value};
 use crate::tree::{Command, CommandKind, Continuation, When};
 
 impl<'p> Expander<'_, '_, 'p> {
-    /// Each element in order.
     pub(super) fn sequence(&mut self, body: &Value<'p>, span: Span) -> Expanded<CommandKind> {
         let label = self.stage.tables.borrow_mut().new_label();
         let done = self.stage.tables.borrow_mut().jump(Jump::Leave(label));
@@ -29,7 +28,7 @@ impl<'p> Expander<'_, '_, 'p> {
         Ok(CommandKind::Sequence { exit, body })
     }
 
-    /// The elements of a sequence or parallel: an array, or what its factory returns.
+    /// Returns the elements of a `sequence`, `parallel` or `race`, calling the factory if there is one.
     pub(super) fn elements(
         &mut self,
         body: &Value<'p>,
@@ -49,16 +48,16 @@ impl<'p> Expander<'_, '_, 'p> {
             Value::Host(found) if super::Kind::of(*found) == Some(Kind::Command) => Ok(vec![body]),
             other => {
                 let what = super::value_text(other);
-                let message = format!("`{name}` takes an array of commands, got {what}");
+                let message = format!("`{name}` expects an array of commands, got {what}");
                 let diagnostic = Diagnostic::error(codes::NOT_A_COMMAND, span, message);
                 Err(Box::new(diagnostic.with_hint(format!(
-                    "write `{name}(() => [first(), second()])`"
+                    "use `{name}(() => [first(), second()])`"
                 ))))
             }
         }
     }
 
-    /// Expands elements; a wait whose message is referred to takes the rest as its continuation.
+    /// Expands elements in order. A wait whose message is used later takes the remaining elements as its continuation.
     fn rest(&mut self, elements: &[Value<'p>], span: Span) -> Expanded<Vec<Command>> {
         let mut commands: Vec<Command> = Vec::with_capacity(elements.len());
         let mut waits: Vec<(usize, Handle)> = Vec::new();
@@ -70,7 +69,7 @@ impl<'p> Expander<'_, '_, 'p> {
                     waits.push((commands.len(), wait.then.handle));
                 }
                 (_, true) => {
-                    // It could not be made; what refers to its message is no error of its own.
+                    // The wait failed to expand. Declare a handle anyway to avoid follow-up errors.
                     let handle = self.stage.tables.borrow_mut().new_handle();
                     self.messages.push((handle, command.span));
                 }
@@ -99,7 +98,7 @@ impl<'p> Expander<'_, '_, 'p> {
         Ok(commands)
     }
 
-    /// The command of an element of a list; what is wrong with it says which one it is.
+    /// Expands one element. `at` identifies the element for the automatic fix.
     pub(super) fn element(
         &mut self,
         element: &Value<'p>,
@@ -121,7 +120,7 @@ impl<'p> Expander<'_, '_, 'p> {
         let command = tables.commands.get(found.index() as usize);
         matches!(
             command.map(|command| &command.action),
-            // A wait that gives up goes on without a message, so nothing behind it can name one.
+            // After `otherwise`, execution continues without a message, so later commands cannot refer to one.
             Some(Action::WaitFor(WaitSpec {
                 then: None,
                 timeout: None
@@ -134,7 +133,7 @@ impl<'p> Expander<'_, '_, 'p> {
         )
     }
 
-    /// A message that is received, and what is done with it.
+    /// Allocates a handle for a received message and expands its continuation.
     pub(super) fn received(
         &mut self,
         then: Option<&Value<'p>>,
@@ -154,7 +153,6 @@ impl<'p> Expander<'_, '_, 'p> {
         })
     }
 
-    /// One message, and one of two branches.
     pub(super) fn when(
         &mut self,
         predicate: &Recipe,

@@ -1,6 +1,6 @@
-//! `attempt`, `saga`, `compensate`: a body, and what is done when it or what follows fails.
+//! Expands `attempt`, `saga` and `compensate`.
 //!
-//! Messages that come into scope in either are out of scope behind it.
+//! Messages received inside a body or handler go out of scope at its end.
 
 use vm::data::value::Value;
 use vm::source::Span;
@@ -10,7 +10,6 @@ use super::{Expanded, Expander};
 use crate::tree::{Attempt, CommandKind};
 
 impl<'p> Expander<'_, '_, 'p> {
-    /// A command whose failure is caught.
     pub(super) fn attempt(
         &mut self,
         attempt: &AttemptSpec<'p>,
@@ -29,7 +28,6 @@ impl<'p> Expander<'_, '_, 'p> {
         }))
     }
 
-    /// A command whose steps are undone when it fails.
     pub(super) fn saga(&mut self, body: &Value<'p>, span: Span) -> Expanded<CommandKind> {
         let handle = self.stage.tables.borrow_mut().new_handle();
         let body = self.scoped(|expander| expander.command_of_factory(body, &[], span))?;
@@ -39,7 +37,6 @@ impl<'p> Expander<'_, '_, 'p> {
         })
     }
 
-    /// A step, and how it is undone.
     pub(super) fn compensate(
         &mut self,
         body: &Value<'p>,

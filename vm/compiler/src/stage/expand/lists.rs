@@ -1,6 +1,6 @@
-//! `forEach`: a plain loop, or items that run at a time and give something.
+//! Expands `forEach`, either as a plain loop or with concurrency and results.
 //!
-//! The function gets a ref to the item, and `{ done }` where the loop keeps what its items give.
+//! The callback receives a ref to the item, and `{ done }` unless the loop is a plain one.
 
 use vm::codes;
 use vm::data::value::Value;
@@ -12,7 +12,6 @@ use super::{Expanded, Expander, handle_value};
 use crate::tree::{AtOnce, CommandKind, Continuation, Label};
 
 impl<'p> Expander<'_, '_, 'p> {
-    /// A command for each item of an array.
     pub(super) fn for_each(
         &mut self,
         items: &Recipe,
@@ -39,7 +38,7 @@ impl<'p> Expander<'_, '_, 'p> {
         let body = self.scoped(|expander| expander.command_of_factory(body, &given, span))?;
         let results = at_once.results.as_ref();
         if results.is_some() && !self.used_labels.contains(&label) {
-            let what = "`results` gets what each item gives to `done`, and nothing calls that";
+            let what = "`results` receives the values passed to `done`, but `done` is never called";
             let error = Diagnostic::error(codes::BAD_OPTION, span, what);
             return Err(Box::new(error.with_hint(
                 "for example `forEach(items, (item, { done }) => call(Prices, item, done), { results: prices => … })`",
@@ -59,7 +58,7 @@ impl<'p> Expander<'_, '_, 'p> {
         }))
     }
 
-    /// The end of an item, with what it gives.
+    /// Expands `done(value)`, which finishes an item.
     pub(super) fn give(
         &mut self,
         label: Label,

@@ -1,7 +1,7 @@
-//! Expansion: calls the factories of commands, in the order of the text, and makes a worker's tree.
+//! Builds each worker's command tree by calling the command factories in source order.
 //!
-//! The module has been evaluated before it; lowering comes after it. A command value may be expanded
-//! more than once; each time its factories are called again, with new handles.
+//! Expansion runs after module evaluation and before lowering. A command value can be expanded more than once; each
+//! expansion calls its factories again with new handles.
 
 mod concurrent;
 mod elements;
@@ -28,10 +28,10 @@ use super::tables::{Action, Jump, Kind, RefSpec, WorkerSpec, host};
 use crate::stage::Stage;
 use crate::tree::{Command, CommandKind, Continuation, Label, Others};
 
-/// What to do about a function where a command is wanted.
-const CALL_IT: &str = "call it: add `()`";
+/// The hint for a function used where a command is expected.
+const CALL_IT: &str = "add `()` to call it";
 
-/// What expansion ends with where it cannot go on.
+/// The result of an expansion step.
 pub(super) type Expanded<T> = Result<T, Box<Diagnostic>>;
 
 /// Expands the trees of a module.
@@ -42,19 +42,18 @@ pub(super) struct Expander<'e, 's, 'p> {
     /// Commands expanded so far, in all workers.
     commands: u64,
     depth: u64,
-    /// Levels of refs and literals around the current operand.
+    /// Nesting depth of the current operand.
     operand_depth: u32,
-    /// Messages in scope, outermost first, for the shorthand, each with the command that received it.
+    /// The messages in scope, outermost first, each with the span of the command that received it. Used by shorthands.
     messages: Vec<(Handle, Span)>,
-    /// Messages without a continuation that something refers to.
+    /// Messages that a shorthand refers to.
     used_messages: BTreeSet<Handle>,
     used_labels: BTreeSet<Label>,
-    /// What waits of the present worker do with other messages.
+    /// The current worker's default for the `others` option.
     others: Others,
 }
 
 impl<'e, 's, 'p> Expander<'e, 's, 'p> {
-    /// Nothing expanded yet.
     pub(super) fn new(
         stage: &'e Stage<'s, 'p>,
         machine: &'e mut Machine<'p>,
@@ -74,7 +73,7 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
         }
     }
 
-    /// The tree of a worker, from its factory.
+    /// Expands a worker's factory into its tree.
     pub(super) fn worker(
         &mut self,
         spec: &WorkerSpec<'p>,
@@ -85,8 +84,7 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
         self.command_of_factory(&spec.factory, arguments, spec.span)
     }
 
-    /// A command where it could be made; else `noop()`, and its error is kept, so that those beside it
-    /// are looked at too.
+    /// Records an expansion error and substitutes `noop()`, so that sibling commands are checked too.
     fn or_noop(&mut self, made: Expanded<Command>, span: Span) -> Expanded<Command> {
         made.or_else(|error| {
             self.stage.errors.borrow_mut().keep(error)?;
@@ -95,7 +93,7 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
         })
     }
 
-    /// The command that a factory returns; a command counts as its own factory.
+    /// Calls a factory and expands the command that it returns. A command is accepted in place of a factory.
     fn command_of_factory(
         &mut self,
         factory: &Value<'p>,
@@ -130,7 +128,7 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
         }
     }
 
-    /// What is done with a value that the worker gets: its factory is given a ref to it.
+    /// Allocates a handle and expands a factory that receives a ref to it.
     fn with_value(
         &mut self,
         factory: &Value<'p>,
@@ -147,8 +145,8 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
         })
     }
 
-    /// Whether a function of the language takes the value that a continuation is given: `complete`, `fail`, and `done` of
-    /// a `forEach`.
+    /// Returns whether `factory` is `complete`, `fail` or the `done` of a `forEach`, which can serve directly as
+    /// continuations.
     fn ends_with_value(&self, factory: &Value<'p>) -> bool {
         let Value::Host(found) = factory else {
             return false;
@@ -169,7 +167,7 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
         result.map_err(|trap| Box::new(diagnostic(self.machine, trap)))
     }
 
-    /// The tree of a command; `span` is the place that wants it.
+    /// Expands a command value. `span` is the location that expects a command.
     fn command_of(&mut self, value: &Value<'p>, span: Span) -> Expanded<Command> {
         let made = self.command_inside(value, span);
         self.or_noop(made, span)
@@ -187,7 +185,7 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
                 return Err(Box::new(Diagnostic::error(
                     codes::NOT_A_COMMAND,
                     span,
-                    "a command that is not there",
+                    "invalid command reference",
                 )));
             };
             command.used = true;
@@ -211,7 +209,7 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
         let message = exceeded.message(self.limits);
         let diagnostic = Diagnostic::error(codes::LIMIT_COMMANDS, span, message);
         Err(Box::new(diagnostic.with_hint(
-            "repeat with `whileLoop`, and keep tables as data",
+            "use `whileLoop` for repetition, and store tables as data instead of commands",
         )))
     }
 
@@ -305,7 +303,7 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
         })
     }
 
-    /// Runs something after which the messages that it brought into scope are gone.
+    /// Calls `run`, then removes the messages that it brought into scope.
     fn scoped<T>(&mut self, run: impl FnOnce(&mut Self) -> Expanded<T>) -> Expanded<T> {
         let count = self.messages.len();
         let result = run(self);
@@ -313,7 +311,7 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
         result
     }
 
-    /// What is said of a value that is no command; of a function, with what its call can be made from.
+    /// Returns the error for a non-command value, with `repair` attached if it is an uncalled function.
     fn not_called(&self, value: &Value<'p>, span: Span, repair: Repair) -> Diagnostic {
         let error = self.not_a_command(value, span);
         if error.hint.as_deref() == Some(CALL_IT) {
@@ -327,7 +325,7 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
         let (what, hint) = match value {
             Value::Host(found) if Kind::of(*found) == Some(Kind::Ref) => (
                 noun(self.stage, *found),
-                "a ref only reads: give it to a command, for example `send(outbox, …)`",
+                "a ref is a value; pass it to a command, for example `send(outbox, …)`",
             ),
             Value::Host(found)
                 if matches!(
@@ -344,14 +342,14 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
             ),
             value if value.is_function() => ("a function".to_owned(), CALL_IT),
             value if value.is_nullish() || matches!(value, Value::Boolean(_)) => {
-                (value_text(value), "write `noop()` for nothing")
+                (value_text(value), "use `noop()` to do nothing")
             }
             value => (value_text(value), "return a command"),
         };
         Diagnostic::error(
             codes::NOT_A_COMMAND,
             span,
-            format!("a command was expected, got {what}"),
+            format!("expected a command, got {what}"),
         )
         .with_hint(hint)
     }

@@ -1,6 +1,6 @@
-//! Operands: from what the script gave to what the tree holds.
+//! Converts script arguments to tree operands.
 //!
-//! Here the shorthand `…Handle` finds its message, with a lint that shows the long form.
+//! Also resolves the `…Handle` shorthand to its message and reports a lint that shows the explicit form.
 
 use vm::codes;
 use vm::commands::instruction::Handle;
@@ -15,14 +15,14 @@ use super::super::tables::{Kind, PlaceSpec, Recipe, RefSpec};
 use super::{Expanded, Expander};
 use crate::tree::Operand;
 
-/// How deep refs and literals may nest, together; below what the verifier of control code accepts.
+/// Maximum combined nesting of refs and literals. Lower than the limit of the control code verifier.
 const OPERAND_DEPTH: u32 = 120;
 
-/// What an operand counts for in memory.
+/// Memory charged for each operand.
 const OPERAND_BYTES: usize = 96;
 
 impl<'p> Expander<'_, '_, 'p> {
-    /// An operand of a command at `span`.
+    /// Expands an operand of the command at `span`.
     pub(super) fn operand(&mut self, recipe: &Recipe, span: Span) -> Expanded<Operand> {
         self.enter_operand(span)?;
         let operand = self.operand_inside(recipe, span);
@@ -30,7 +30,7 @@ impl<'p> Expander<'_, '_, 'p> {
         operand
     }
 
-    /// An operand that is a time. What a ref gives may be a text, which constants are no longer.
+    /// Expands a duration. Constant strings are already converted, but a ref may yield a string at run time.
     pub(super) fn duration(&mut self, recipe: &Recipe, span: Span) -> Expanded<Operand> {
         Ok(match self.operand(recipe, span)? {
             constant @ Operand::Value(_) => constant,
@@ -38,14 +38,14 @@ impl<'p> Expander<'_, '_, 'p> {
         })
     }
 
-    /// Refs can be nested and doubled by a loop of the build stage: both are bounded.
+    /// Bounds the depth and total size of operands, which a build-stage loop could grow exponentially.
     fn enter_operand(&mut self, span: Span) -> Expanded<()> {
         self.operand_depth += 1;
         if self.operand_depth > OPERAND_DEPTH {
             let message = format!("more than {OPERAND_DEPTH} levels of nested refs and literals");
             let diagnostic = Diagnostic::error(codes::LIMIT_COMMANDS, span, message);
             return Err(Box::new(
-                diagnostic.with_hint("compute it in one function, from the handles"),
+                diagnostic.with_hint("compute the value in one function, directly from the handles"),
             ));
         }
         let charged = self
@@ -105,7 +105,7 @@ impl<'p> Expander<'_, '_, 'p> {
         }
     }
 
-    /// The name of an exported worker. One that is not exported cannot be addressed.
+    /// Returns the address of a worker, which must be exported.
     fn worker_name(&self, index: usize, span: Span) -> Expanded<Operand> {
         let tables = self.stage.tables.borrow();
         match tables.workers.get(index) {
@@ -113,10 +113,10 @@ impl<'p> Expander<'_, '_, 'p> {
                 worker.name.clone(),
             )))),
             _ => {
-                let message = "a worker that is not exported can be spawned, not addressed";
+                let message = "cannot address a worker that is not exported";
                 let diagnostic = Diagnostic::error(codes::BAD_ARGUMENT, span, message);
                 Err(Box::new(diagnostic.with_hint(
-                    "export it, or send to the child that `spawn` gives its continuation",
+                    "export the worker, or use the child address that `spawn` passes to its continuation",
                 )))
             }
         }
@@ -158,7 +158,7 @@ impl<'p> Expander<'_, '_, 'p> {
         })
     }
 
-    /// The message that a handle stands for.
+    /// Resolves a message ref to its handle.
     pub(super) fn message_of(&mut self, message: HostRef, span: Span) -> Expanded<Handle> {
         match self.host_operand(message, span)? {
             Operand::Handle(handle) => Ok(handle),
@@ -166,13 +166,14 @@ impl<'p> Expander<'_, '_, 'p> {
         }
     }
 
-    /// The message that a name `…Handle` stands for here.
+    /// Resolves a `…Handle` shorthand to the most recently received message in scope.
     fn closest(&mut self, name: &Text, span: Span) -> Expanded<Handle> {
         let Some((handle, wait)) = self.messages.last().copied() else {
             let message = format!("unknown name `{name}`");
             let diagnostic = Diagnostic::error(codes::UNKNOWN_NAME, span, message)
-                .with_note("a free name that ends in `Handle` stands for the closest received message, and none has been received here")
-                .with_hint("take the handle from a continuation: `waitFor(predicate, message => …)`");
+                .with_note("an undeclared name that ends in `Handle` refers to the most recently received message, \
+                         but no message is in scope here")
+                .with_hint("use the handle passed to a continuation: `waitFor(predicate, message => …)`");
             return Err(Box::new(diagnostic));
         };
         self.used_messages.insert(handle);
@@ -181,7 +182,7 @@ impl<'p> Expander<'_, '_, 'p> {
         let lint = Diagnostic::lint(
             codes::HANDLE_SHORTHAND,
             span,
-            format!("`{name}` stands for the closest received message"),
+            format!("`{name}` implicitly refers to the most recently received message"),
         )
         .with_hint(format!("name the message: `waitFor(…, {parameter} => …)`"))
         .with_repair(Repair::Message(wait));
@@ -193,7 +194,7 @@ impl<'p> Expander<'_, '_, 'p> {
         Box::new(Diagnostic::error(
             codes::BAD_ARGUMENT,
             span,
-            "this value cannot be given to a command",
+            "this value cannot be passed to a command",
         ))
     }
 }

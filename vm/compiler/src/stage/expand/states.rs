@@ -1,6 +1,6 @@
-//! `withState`, `modifyState`, `whenState`, `spawn`: blocks with a value, and branches.
+//! Expands `withState`, `modifyState`, `whenState`, `spawn` and `cancel`.
 //!
-//! Messages that come into scope inside a block or branch go out of scope at its end.
+//! Messages received inside a block or branch go out of scope at its end.
 
 use vm::codes;
 use vm::commands::instruction::WorkerIndex;
@@ -13,7 +13,6 @@ use super::{Expanded, Expander, handle_value};
 use crate::tree::{ChildEnd, Command, CommandKind, Continuation, Spawn, Version};
 
 impl<'p> Expander<'_, '_, 'p> {
-    /// A block with state.
     pub(super) fn with_state(
         &mut self,
         initial: &Recipe,
@@ -42,7 +41,6 @@ impl<'p> Expander<'_, '_, 'p> {
         })
     }
 
-    /// A change of a state.
     pub(super) fn modify_state(
         &mut self,
         handle: HostRef,
@@ -56,7 +54,7 @@ impl<'p> Expander<'_, '_, 'p> {
                 return Err(Box::new(Diagnostic::error(
                     codes::BAD_ARGUMENT,
                     span,
-                    "the handle of a state is needed",
+                    "expected a state handle",
                 )));
             }
         };
@@ -64,10 +62,10 @@ impl<'p> Expander<'_, '_, 'p> {
         let message = if two_steps {
             let Some((closest, wait)) = self.messages.last().copied() else {
                 let message =
-                    "an updater of two steps needs a message, and none has been received here";
+                    "a curried updater needs a message, but no message is in scope here";
                 let diagnostic = Diagnostic::error(codes::BAD_ARGUMENT, span, message);
                 return Err(Box::new(
-                    diagnostic.with_hint("write `state => next`, or wait for a message before"),
+                    diagnostic.with_hint("use `state => next`, or wait for a message first"),
                 ));
             };
             self.used_messages.insert(closest);
@@ -84,14 +82,13 @@ impl<'p> Expander<'_, '_, 'p> {
     }
 
     fn lint_two_steps(&self, span: Span, wait: Span) {
-        let message = "the updater is first applied to the closest message, then to the state";
+        let message = "this curried updater implicitly receives the most recent message, and then the state";
         let lint = Diagnostic::lint(codes::UPDATER_SHORTHAND, span, message)
             .with_hint("name the message: `modifyState(handle, computeState([message], message => state => …))`")
             .with_repair(Repair::Message(wait));
         self.stage.add_lint(lint);
     }
 
-    /// Branches on a value.
     pub(super) fn when_state(
         &mut self,
         condition: &Recipe,
@@ -119,7 +116,6 @@ impl<'p> Expander<'_, '_, 'p> {
         self.scoped(|expander| expander.command_of(command, span))
     }
 
-    /// Starts a child.
     pub(super) fn spawn(&mut self, spawn: &SpawnSpec<'p>, span: Span) -> Expanded<CommandKind> {
         let config = self.operand(&spawn.config, span)?;
         let handle = self.stage.tables.borrow_mut().new_handle();
@@ -153,7 +149,6 @@ impl<'p> Expander<'_, '_, 'p> {
         }))
     }
 
-    /// The end of a worker that undoes what it did.
     pub(super) fn cancel(
         &mut self,
         target: &Recipe,
@@ -167,7 +162,7 @@ impl<'p> Expander<'_, '_, 'p> {
         })
     }
 
-    /// What is done when the child has ended.
+    /// Expands the `result`, `timeout` and `otherwise` options of `spawn`.
     fn child_end(&mut self, end: &EndSpec<'p>, span: Span) -> Expanded<ChildEnd> {
         let timeout = end.timeout.as_ref();
         let otherwise = end.otherwise.as_ref();

@@ -1,7 +1,7 @@
-//! `waitFor`, `call` and `waitForValue`: what is waited for, and what is done when that is given up.
+//! Expands `waitFor`, `call` and `waitForValue`, with their timeouts.
 //!
-//! `otherwise` is given the error where it is a function with a parameter. Any other keeps nothing, as in programs that
-//! are stored: a worker that stands in one fits the same script compiled again.
+//! `otherwise` gets an error handle only if it is a function with a parameter. Other forms hold no value, as in
+//! programs that are already stored, so a worker waiting inside one still matches the recompiled script.
 
 use vm::codes;
 use vm::data::Data;
@@ -17,7 +17,6 @@ use crate::tree::{
 };
 
 impl<'p> Expander<'_, '_, 'p> {
-    /// A wait for a message that matches.
     pub(super) fn wait_for(&mut self, wait: &WaitSpec<'p>, span: Span) -> Expanded<CommandKind> {
         let mut waits = WaitFor {
             predicate: self.operand(&wait.predicate, span)?,
@@ -34,7 +33,7 @@ impl<'p> Expander<'_, '_, 'p> {
         Ok(CommandKind::WaitFor(waits))
     }
 
-    /// Takes messages as a wait does, each in the place of the one before, until none has come for a while.
+    /// Builds the debounce loop: each further matching message replaces the previous one until a quiet period passes.
     fn settle(&mut self, wait: &WaitFor, debounce: Debounce, span: Span) -> Command {
         let (label, by) = {
             let mut tables = self.stage.tables.borrow_mut();
@@ -70,7 +69,6 @@ impl<'p> Expander<'_, '_, 'p> {
         })
     }
 
-    /// A wait for a value of a source that matches.
     pub(super) fn wait_for_value(
         &mut self,
         wait: &ValueSpec<'p>,
@@ -84,7 +82,6 @@ impl<'p> Expander<'_, '_, 'p> {
         }))
     }
 
-    /// A question that waits for its reply.
     pub(super) fn call_command(
         &mut self,
         call: &CallSpec<'p>,
@@ -104,7 +101,7 @@ impl<'p> Expander<'_, '_, 'p> {
         }))
     }
 
-    /// What is done with what a service tells of its progress, while the call waits.
+    /// Expands the handler for a service's progress reports, which must not wait.
     fn progress(&mut self, factory: &Value<'p>, span: Span) -> Expanded<Continuation> {
         let then = self.received(Some(factory), span)?;
         let may_wait = |command: &&Command| match &command.kind {
@@ -112,16 +109,16 @@ impl<'p> Expander<'_, '_, 'p> {
             _ => waits(command),
         };
         if let Some(waiting) = all(&then.command).into_iter().find(may_wait) {
-            let what = "`progress` runs while its call waits, and has a command that waits itself";
+            let what = "a `progress` handler cannot contain a command that waits";
             let error = Diagnostic::error(codes::BAD_OPTION, waiting.span, what);
             return Err(Box::new(error.with_hint(
-                "send what has to be done to another worker, or keep it with `modifyState`",
+                "send the work to another worker, or record it with `modifyState`",
             )));
         }
         Ok(then)
     }
 
-    /// The end of a wait's patience.
+    /// Expands the `timeout` and `otherwise` options of a wait.
     pub(super) fn timeout(
         &mut self,
         timeout: Option<&TimeoutSpec<'p>>,
@@ -150,7 +147,7 @@ impl<'p> Expander<'_, '_, 'p> {
         }))
     }
 
-    /// Whether a factory is a function with parameters.
+    /// Returns whether a factory declares parameters.
     fn takes_arguments(&self, factory: &Value<'p>) -> bool {
         let function = match factory {
             Value::Closure(id) => self.machine.heap.closure(*id).function(),
