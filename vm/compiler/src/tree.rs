@@ -1,67 +1,65 @@
-//! Commands as data: the tree that the build stage makes and that lowering turns into instructions.
+//! The command tree, which the build stage produces and `lowering` converts to instructions.
 //!
-//! The build stage comes before it, `lowering` after it. It is plain data, so any front end could make it.
-//! Handles and labels are numbers that are unique in a module; lowering gives each handle its place on
-//! the value stack and refuses one that is used outside its block.
+//! The tree is plain data. Handles and labels are numbers that are unique within a module; lowering assigns each handle
+//! a position on the value stack.
 
 use vm::commands::instruction::{Handle, Retry, WorkerIndex};
 use vm::data::Data;
 use vm::source::Span;
 use vm::text::Text;
 
-/// A sequence or loop that `done()`, `loop.break()` and `loop.continue()` refer to.
+/// Identifies the sequence or loop that `done()`, `loop.break()` or `loop.continue()` refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Label(pub(crate) u32);
 
-/// The index of a function in the table that comes with a tree: functions are complete only when all
-/// trees of a module are made, because they see the last values of what they capture.
+/// An index into the function table that accompanies the trees. Functions are frozen only after all trees are built,
+/// because they see the final values of their captures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct FunctionId(pub(crate) u32);
 
-/// A command and the place in the source that made it.
+/// A command and its source location.
 #[derive(Clone, Debug)]
 pub(crate) struct Command {
-    /// What to do.
     pub(crate) kind: CommandKind,
-    /// The call in the source.
+    /// The span of the call that created the command.
     pub(crate) span: Span,
 }
 
-/// What a command does.
+/// A command's operation and operands.
 #[derive(Clone, Debug)]
 pub(crate) enum CommandKind {
     /// A command that does nothing.
     Noop,
-    /// Each in order; `exit` is there when some `done()` refers to it.
+    /// Runs commands in order. `exit` is set if a `done()` refers to this sequence.
     Sequence {
         exit: Option<Label>,
         body: Vec<Command>,
     },
-    /// Leaves the sequence or loop of the label.
+    /// Exits the labelled sequence or loop.
     Break { label: Label },
-    /// Begins the loop of the label again.
+    /// Starts the next iteration of the labelled loop.
     Continue { label: Label },
     /// Sends a message.
     Send { target: Operand, message: Operand },
-    /// Takes messages until one matches.
+    /// Consumes messages until one matches.
     WaitFor(WaitFor),
     /// Sends a message and waits for the reply.
     Call(Call),
-    /// Waits until a source says a value that matches.
+    /// Waits until the value of a source matches.
     WaitForValue(WaitForValue),
-    /// Computes a function of sources for ever: all that a reactive function does.
+    /// Recomputes a function whenever its sources change. This is the whole body of a reactive function.
     React { function: FunctionId },
-    /// Answers the sender of a message.
+    /// Replies to the sender of a message.
     Reply { handle: Handle, message: Operand },
-    /// Takes one message and runs one of two branches with it.
+    /// Consumes one message and runs one of two branches.
     When(When),
-    /// Branches on the truth of a value.
+    /// Branches on whether a value is truthy.
     WhenState {
         condition: Operand,
         then: Box<Command>,
         otherwise: Box<Command>,
     },
-    /// A block with state of its own.
+    /// Runs a block with its own state.
     WithState {
         initial: Operand,
         handle: Handle,
@@ -69,19 +67,19 @@ pub(crate) enum CommandKind {
         version: Option<Version>,
         body: Box<Command>,
     },
-    /// Replaces a state; `message` is what an updater of two steps is applied to first.
+    /// Replaces a state. `message` is the first argument of a curried updater.
     ModifyState {
         handle: Handle,
         updater: Operand,
         message: Option<Handle>,
     },
-    /// Has a received message take the place of another one.
+    /// Replaces the message in `handle` with the one in `by`, for debouncing.
     Replace { handle: Handle, by: Handle },
-    /// Repeats.
+    /// Repeats the body.
     While { label: Label, body: Box<Command> },
-    /// Runs the body; a failure inside it is tried again, or given to `otherwise`.
+    /// Runs the body, and retries it or runs `otherwise` if it fails.
     Attempt(Attempt),
-    /// Runs the branches side by side, until all have ended or the first of a race has.
+    /// Runs branches concurrently until all have finished, or until the first has if `race` is set.
     Parallel { race: bool, branches: Vec<Command> },
     /// Runs the body for each item of an array, bound to `handle`.
     ForEach {
@@ -89,27 +87,27 @@ pub(crate) enum CommandKind {
         handle: Handle,
         body: Box<Command>,
     },
-    /// Runs a command for each item of an array, several at a time.
+    /// Runs a command for each item of an array, with concurrency or results.
     AtOnce(AtOnce),
-    /// Ends the item of the label, with what it gives.
+    /// Finishes the labelled item with a result.
     Give { label: Label, result: Operand },
-    /// Runs the body; when it fails, what it has recorded is undone.
+    /// Runs the body and, if it fails, the recorded undos.
     Saga { handle: Handle, body: Box<Command> },
-    /// Runs the body, then records how it is undone.
+    /// Runs the body and then records its undo.
     Compensate {
         body: Box<Command>,
         undo: Box<Command>,
     },
     /// Starts a child, then runs the continuation with its address.
     Spawn(Spawn),
-    /// Ends a worker.
+    /// Terminates a worker.
     Kill { target: Operand },
-    /// Has a worker undo what its sagas did, and end.
+    /// Terminates a worker after its open sagas have been undone.
     Cancel {
         target: Operand,
         within: Option<Operand>,
     },
-    /// Pauses.
+    /// Waits for a duration.
     Delay { milliseconds: Operand },
     /// Ends this run with a result.
     Complete { result: Operand },
@@ -117,37 +115,37 @@ pub(crate) enum CommandKind {
     Fail { error: Operand },
 }
 
-/// A command and the handle of the value that it is given.
+/// A command and the handle of the value that it receives.
 #[derive(Clone, Debug)]
 pub(crate) struct Continuation {
     pub(crate) handle: Handle,
     pub(crate) command: Box<Command>,
 }
 
-/// A wait for a message that matches.
+/// A wait for a matching message.
 #[derive(Clone, Debug)]
 pub(crate) struct WaitFor {
     pub(crate) predicate: Operand,
-    /// What takes later messages in the place of the first one, before the continuation runs.
+    /// The debounce loop, which runs before the continuation.
     pub(crate) settle: Option<Box<Command>>,
     pub(crate) then: Continuation,
     pub(crate) timeout: Option<Timeout>,
     pub(crate) others: Others,
 }
 
-/// What a wait does with messages that it does not take.
+/// A wait's policy for messages that do not match.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Others {
-    /// It drops them, and nobody said so.
+    /// Not specified; the messages are dropped.
     #[default]
     Unsaid,
-    /// It drops them.
+    /// Drops the messages.
     Drop,
-    /// It leaves them in the mailbox for a later wait.
+    /// Leaves the messages in the mailbox for a later wait.
     Keep,
 }
 
-/// A question that waits for its reply.
+/// A request that waits for its reply.
 #[derive(Clone, Debug)]
 pub(crate) struct Call {
     pub(crate) target: Operand,
@@ -155,34 +153,34 @@ pub(crate) struct Call {
     pub(crate) then: Continuation,
     pub(crate) timeout: Option<Timeout>,
     pub(crate) retry: Option<Tries>,
-    /// Given what the service tells of its progress.
+    /// The handler for the service's progress reports.
     pub(crate) progress: Option<Continuation>,
 }
 
-/// Functions of a worker's options that stand before its commands.
+/// Worker options that are compiled to instructions before the root command.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Beginning {
-    /// Says of an error whether the worker is not restarted after it.
+    /// A predicate for errors after which the worker is not restarted.
     pub(crate) unless: Option<FunctionId>,
-    /// By which others may look at its state.
+    /// Named functions that read the state.
     pub(crate) queries: Vec<(String, FunctionId)>,
-    /// Gives the labels of an instance by its state.
+    /// Computes an instance's labels from its state.
     pub(crate) labels: Option<FunctionId>,
-    /// What a run is configured with that was started without anything.
+    /// The default config for runs that are started without one.
     pub(crate) config: Option<Data>,
-    /// What its gate is told before a run begins; the handle is that of the answer.
+    /// The handle of the limiter's reply, and the rule sent to the limiter at the start of a run.
     pub(crate) limit: Option<(Handle, Data)>,
 }
 
-/// How often something is tried.
+/// The retry policy of a command.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Tries {
     pub(crate) retry: Retry,
-    /// Says of an error whether no other try is of use.
+    /// A predicate for non-retryable errors.
     pub(crate) unless: Option<FunctionId>,
 }
 
-/// A wait for a value of a source that matches.
+/// A wait for a matching value of a source.
 #[derive(Clone, Debug)]
 pub(crate) struct WaitForValue {
     pub(crate) source: Operand,
@@ -191,7 +189,7 @@ pub(crate) struct WaitForValue {
     pub(crate) timeout: Option<Timeout>,
 }
 
-/// One message, and one of two branches.
+/// A two-way branch on the next message.
 #[derive(Clone, Debug)]
 pub(crate) struct When {
     pub(crate) predicate: Operand,
@@ -205,7 +203,7 @@ pub(crate) struct Attempt {
     pub(crate) handle: Handle,
     pub(crate) body: Box<Command>,
     pub(crate) retry: Option<Tries>,
-    /// Given the error.
+    /// The error handler.
     pub(crate) otherwise: Option<Continuation>,
 }
 
@@ -215,68 +213,68 @@ pub(crate) struct Spawn {
     pub(crate) worker: WorkerIndex,
     pub(crate) config: Operand,
     pub(crate) watch: bool,
-    /// Given the address of the child.
+    /// Receives the child's address.
     pub(crate) then: Continuation,
-    /// What is done with its end, where that is waited for.
+    /// The result handlers, if the parent waits for the child.
     pub(crate) end: Option<ChildEnd>,
 }
 
-/// What is done when a child has ended.
+/// The handlers for the end of a child.
 #[derive(Clone, Debug)]
 pub(crate) struct ChildEnd {
-    /// Given its result.
+    /// Receives the child's result.
     pub(crate) result: Continuation,
     pub(crate) timeout: Option<Operand>,
-    /// Given why there is none.
+    /// Receives the error if the child produces no result.
     pub(crate) otherwise: Option<Continuation>,
 }
 
-/// Commands for the items of an array, of which several run at a time.
+/// A `forEach` with concurrency or results.
 #[derive(Clone, Debug)]
 pub(crate) struct AtOnce {
     pub(crate) items: Operand,
-    /// Of the block around all of them.
+    /// The handle of the block that encloses all items.
     pub(crate) all: Handle,
     pub(crate) at_most: u32,
-    /// Of each item, for what ends it.
+    /// The label that `done` refers to.
     pub(crate) label: Label,
-    /// Given the item.
+    /// The body, which receives the item.
     pub(crate) item: Continuation,
-    /// Given what all items gave.
+    /// Receives the results of all items.
     pub(crate) results: Option<Continuation>,
 }
 
-/// How long a wait lasts at most, and what is done when that time is over; without it the run fails.
+/// The timeout of a wait. Without `otherwise`, the wait fails when it expires.
 #[derive(Clone, Debug)]
 pub(crate) struct Timeout {
     pub(crate) milliseconds: Operand,
     pub(crate) otherwise: Option<Box<Command>>,
-    /// The handle of the error, where `otherwise` takes it.
+    /// The handle of the error, if `otherwise` has a parameter.
     pub(crate) error: Option<Handle>,
 }
 
-/// What a command is given: a constant, something that exists only in a running worker, or a literal with such parts.
+/// A command operand: a constant, a run-time value, or a literal that contains run-time values.
 #[derive(Clone, Debug)]
 pub(crate) enum Operand {
     /// A constant.
     Value(Data),
-    /// A function of the tree's table.
+    /// An entry of the function table.
     Function(FunctionId),
     /// The worker itself.
     Myself,
-    /// Where its output goes.
+    /// The address that receives the worker's output.
     Outbox,
-    /// Where its runs wait until they may begin.
+    /// The limiter that admits the worker's runs.
     Gate,
     /// A spawned child.
     Child(Handle),
     /// The sender of a message.
     Sender(Handle),
-    /// The address of a name with a key that is read when the command runs.
+    /// The address of an instance whose key is evaluated when the command runs.
     Keyed { name: String, key: Box<Operand> },
     /// The value of a state or a message.
     Handle(Handle),
-    /// What the run was started with.
+    /// The config that the run was started with.
     Config,
     /// A function of one operand.
     Read {
@@ -288,26 +286,26 @@ pub(crate) enum Operand {
         sources: Vec<Operand>,
         combiner: FunctionId,
     },
-    /// An array literal with parts that are not constant.
+    /// An array literal with non-constant elements.
     Array(Vec<Operand>),
-    /// An object literal with parts that are not constant.
+    /// An object literal with non-constant values.
     Object(Vec<(Text, Operand)>),
-    /// A time that a ref gives, which may be a text such as `"30s"`.
+    /// A duration from a ref, which may be a string such as `"30s"`.
     Duration(Box<Operand>),
-    /// A message with the key that the script gives its step.
+    /// A message with the `key` option of its command.
     Step {
         message: Box<Operand>,
         key: Box<Operand>,
     },
-    /// A message with the name that `as` gives its command.
+    /// A message with the `as` option of its command.
     Named { message: Box<Operand>, name: String },
 }
 
-/// Which version of a state's value a script works with, for instances that come from an earlier script.
+/// The version of a state, used when migrating instances from another script.
 #[derive(Clone, Debug)]
 pub(crate) struct Version {
-    /// From 1 on.
+    /// Starts at 1.
     pub(crate) number: u32,
-    /// Makes a value of it from one of another version; without it old values fit.
+    /// Converts a value of another version. Without it, old values are used unchanged.
     pub(crate) migrate: Option<Operand>,
 }

@@ -102,7 +102,10 @@ fn print_some(functions: &[(&str, &str)]) {
         let function = Function::new(source);
         let (ours, theirs) = quickjs.with(source, ARGUMENT, |repeat, json| {
             let result = function.call_and_freeze(&argument).to_json();
-            assert_eq!(result, json, "the engines return different results for {name}");
+            assert_eq!(
+                result, json,
+                "the engines return different results for {name}"
+            );
             let mut memory = Memory::default();
             let mut call = |times: u64| {
                 for round in 0..times.div_ceil(CALLS) {

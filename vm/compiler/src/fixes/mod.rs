@@ -102,7 +102,10 @@ fn made(
             let edits = helper::take_helper(file, span)?;
             Some((
                 None,
-                Fix::new("add the helper to the worker function's second parameter", edits),
+                Fix::new(
+                    "add the helper to the worker function's second parameter",
+                    edits,
+                ),
             ))
         }
     }

@@ -198,8 +198,9 @@ impl<'a> Compiler<'a> {
                 continue;
             }
             if let Binding::Slot { changes: true, .. } = binding {
-                let message =
-                    format!("cannot use this namespace as a value because its export `{name}` is reassigned");
+                let message = format!(
+                    "cannot use this namespace as a value because its export `{name}` is reassigned"
+                );
                 self.report(
                     Diagnostic::error(codes::CHANGING_NAMESPACE, span, message).with_hint(format!(
                         "access members by name, as in `ns.{name}`, or export a function that returns the value"

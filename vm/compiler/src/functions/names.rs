@@ -71,7 +71,9 @@ impl<'a> Compiler<'a> {
         let span = Span::new(offset, offset + name.len() as u32);
         let message = format!("cannot assign to a member of the imported namespace `{name}`");
         let diagnostic = Diagnostic::error(codes::CONSTANT_ASSIGNED, span, message);
-        self.report(diagnostic.with_hint("export a function that makes the change, and call it here"));
+        self.report(
+            diagnostic.with_hint("export a function that makes the change, and call it here"),
+        );
         self.emit(Instruction::Undefined);
     }
 
@@ -271,8 +273,7 @@ impl<'a> Compiler<'a> {
 
     fn unknown_name(&mut self, name: &str, span: Span) {
         if self.names.comes_later(name) {
-            let message =
-                format!("`{name}` is not available in this version of Troupe");
+            let message = format!("`{name}` is not available in this version of Troupe");
             self.report(Diagnostic::error(codes::NOT_AVAILABLE, span, message));
             return;
         }

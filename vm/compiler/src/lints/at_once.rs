@@ -24,8 +24,7 @@ pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
 }
 
 fn lint(span: Span) -> Diagnostic {
-    let message =
-        "`concurrency` has no effect: the items never wait, so they run one at a time";
+    let message = "`concurrency` has no effect: the items never wait, so they run one at a time";
     Diagnostic::lint(codes::NEVER_AT_ONCE, span, message).with_hint(
         "remove the option, or wait in each item with `call`, or with `spawn` and `result`",
     )

@@ -40,7 +40,9 @@ fn lint(span: Span, part: &str, change: Change) -> Diagnostic {
         Change::AddsKey => {
             "give the worker a `key` so that each key has its own instance, or remove old entries"
         }
-        _ => "retain only recent items (`.slice(-100)`) or an aggregate, or send the items to external storage",
+        _ => {
+            "retain only recent items (`.slice(-100)`) or an aggregate, or send the items to external storage"
+        }
     };
     let message = format!("{what} {how}, and this daemon never removes anything from it");
     Diagnostic::lint(codes::GROWING_STATE, span, message)

@@ -101,9 +101,7 @@ fn complaints(ignore: &Ignore) -> Vec<Diagnostic> {
         let is_lint = |known: &&codes::ErrorCode| known.code == code && known.code.starts_with('W');
         if !codes::ALL.iter().any(|known| is_lint(&known)) {
             let message = format!("cannot ignore `{code}` because it is not a lint code");
-            found.push(
-                lint(codes::BAD_IGNORE, message).with_hint("lint codes start with `W`"),
-            );
+            found.push(lint(codes::BAD_IGNORE, message).with_hint("lint codes start with `W`"));
         } else if !ignore.used.contains(code) {
             let message = format!("unused `troupe-ignore`: {code} is not reported here");
             let unused = lint(codes::UNUSED_IGNORE, message).with_hint("remove the comment");

@@ -21,7 +21,9 @@ pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
         First::Act(span) => Some(lint(worker, "repeats this command", span)),
         First::Wait(span, wait) => {
             let late = hides(trees, worker, wait)?;
-            let what = format!("waits here and hides the previous result if it was started by a message {late}");
+            let what = format!(
+                "waits here and hides the previous result if it was started by a message {late}"
+            );
             Some(lint(worker, &what, span))
         }
     });

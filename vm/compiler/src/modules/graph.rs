@@ -222,8 +222,7 @@ impl Loader<'_> {
             return Err(None);
         }
         let diagnostic = Diagnostic::error(code, request.span, limit.message(self.limits));
-        let hint =
-            "split the code into separate programs that communicate through messages";
+        let hint = "split the code into separate programs that communicate through messages";
         Err(Some(Box::new(diagnostic.with_hint(hint))))
     }
 

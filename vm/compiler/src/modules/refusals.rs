@@ -29,10 +29,7 @@ pub(super) fn bare(request: &Request, from: &str, files: &dyn Files) -> Diagnost
 
 /// Returns the error for an import outside the root.
 pub(super) fn outside(request: &Request) -> Diagnostic {
-    let message = format!(
-        "`{}` is outside the script directory",
-        request.specifier
-    );
+    let message = format!("`{}` is outside the script directory", request.specifier);
     Diagnostic::error(codes::IMPORT_OUTSIDE, request.span, message)
         .with_hint("move the file into that directory, or run the command from a directory that contains both files")
 }
@@ -66,7 +63,9 @@ pub(super) fn unread(
                 Some(found) => {
                     diagnostic.with_hint(format!("did you mean `{}`?", relative(from, &found)))
                 }
-                None => diagnostic.with_hint("paths are relative to the importing file: `./name.js`"),
+                None => {
+                    diagnostic.with_hint("paths are relative to the importing file: `./name.js`")
+                }
             }
         }
     }

@@ -26,9 +26,7 @@ fn hint_of_limit(code: ErrorCode) -> Option<&'static str> {
              `computeState([], () => …)`",
         )
     } else if code == codes::LIMIT_MEMORY {
-        Some(
-            "create large data at run time with `withState(() => …, …)`, or send it to the worker",
-        )
+        Some("create large data at run time with `withState(() => …, …)`, or send it to the worker")
     } else if code == codes::LIMIT_CALL_DEPTH {
         Some("make sure that the recursion ends, or use a loop: `for (const item of items) …`")
     } else {

@@ -24,7 +24,10 @@ const IMPURE: &[(&str, &str)] = &[
         "Math.random",
         "store a random number in a worker's state and read it from there",
     ),
-    ("uuid", "store an id in a worker's state and read it from there"),
+    (
+        "uuid",
+        "store an id in a worker's state and read it from there",
+    ),
 ];
 
 /// Fails if a run-time function creates commands or uses the shorthand, or if a reactive function uses time or
@@ -75,9 +78,7 @@ fn command<'p>(machine: &Machine<'p>, name: u32) -> Option<Diagnostic> {
     let diagnostic = Diagnostic::error(codes::STAGE, Span::default(), message);
     Some(
         diagnostic
-            .with_note(
-                "commands and refs are created at deploy time, not by a running worker",
-            )
+            .with_note("commands and refs are created at deploy time, not by a running worker")
             .with_hint("branch with `whenState` or `when`, and put the command in a branch"),
     )
 }

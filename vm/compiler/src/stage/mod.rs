@@ -364,10 +364,9 @@ fn define<'p>(
 
 fn refused_tree<'p>(stage: &Stage<'_, 'p>, error: &LowerError) -> Diagnostic {
     let (span, what) = match error {
-        LowerError::HandleOutside { span, .. } => (
-            *span,
-            "a handle is used outside the block that declares it",
-        ),
+        LowerError::HandleOutside { span, .. } => {
+            (*span, "a handle is used outside the block that declares it")
+        }
         LowerError::LabelOutside { span, .. } => (
             *span,
             "cannot jump to a sequence or loop that does not enclose this command",

@@ -68,6 +68,8 @@ impl Names for Language {
                     .to_owned(),
             );
         }
-        (name == "self").then(|| "declare it as the worker function's first parameter: `act(self => …)`".to_owned())
+        (name == "self").then(|| {
+            "declare it as the worker function's first parameter: `act(self => …)`".to_owned()
+        })
     }
 }

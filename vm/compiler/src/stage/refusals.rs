@@ -37,13 +37,26 @@ pub(super) fn misuse<'p>(
         ),
         Misuse::Write => (codes::HOST_MISUSE, "cannot be modified".to_owned()),
         Misuse::Delete => (codes::HOST_MISUSE, "has no properties to delete".to_owned()),
-        Misuse::Operator(operator) => {
-            (codes::HOST_MISUSE, format!("cannot be an operand of `{operator}`"))
-        }
-        Misuse::Condition => (codes::HOST_MISUSE, "cannot be used as a condition".to_owned()),
-        Misuse::Template => (codes::HOST_MISUSE, "cannot be converted to a string".to_owned()),
-        Misuse::Spread => (codes::HOST_MISUSE, "cannot be spread or destructured".to_owned()),
-        Misuse::Argument(native) => (codes::HOST_MISUSE, format!("cannot be passed to `{native}`")),
+        Misuse::Operator(operator) => (
+            codes::HOST_MISUSE,
+            format!("cannot be an operand of `{operator}`"),
+        ),
+        Misuse::Condition => (
+            codes::HOST_MISUSE,
+            "cannot be used as a condition".to_owned(),
+        ),
+        Misuse::Template => (
+            codes::HOST_MISUSE,
+            "cannot be converted to a string".to_owned(),
+        ),
+        Misuse::Spread => (
+            codes::HOST_MISUSE,
+            "cannot be spread or destructured".to_owned(),
+        ),
+        Misuse::Argument(native) => (
+            codes::HOST_MISUSE,
+            format!("cannot be passed to `{native}`"),
+        ),
         Misuse::Kept => (
             codes::REF_CAPTURED,
             "cannot be captured by a run-time function".to_owned(),
@@ -56,7 +69,9 @@ pub(super) fn misuse<'p>(
             .with_hint(ref_rewrite(stage, value, misuse, span)),
         Some(Kind::Place) => diagnostic
             .with_note("the address is known only in a running worker")
-            .with_hint("send it in a message, store it in state, or compare it in a run-time function"),
+            .with_hint(
+                "send it in a message, store it in state, or compare it in a run-time function",
+            ),
         Some(Kind::Command) => diagnostic
             .with_note("a command only describes a step and has no result")
             .with_hint("put it into a sequence, or return it from a factory"),

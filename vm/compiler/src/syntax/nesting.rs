@@ -107,9 +107,10 @@ pub(super) fn check(text: &str, limits: &BuildLimits) -> Result<(), Box<Diagnost
 fn ambiguous_slash(at: usize) -> Diagnostic {
     let span = Span::new(at as u32, at as u32 + 1);
     let message = "this `/` could be a division or the start of a regular expression";
-    Diagnostic::error(codes::SYNTAX, span, message)
-        .with_hint("for a division, parenthesize the left operand; for a regular expression that starts a \
-                    statement, insert `;` before it")
+    Diagnostic::error(codes::SYNTAX, span, message).with_hint(
+        "for a division, parenthesize the left operand; for a regular expression that starts a \
+                    statement, insert `;` before it",
+    )
 }
 
 impl Scanner<'_> {

@@ -1,4 +1,4 @@
-//! Control code of loops over items, branches, attempts and sagas that no lowering makes is refused.
+//! Tests that the verifier rejects malformed control code for `forEach`, branches, attempts, sagas and timeouts.
 
 use vm::commands::code::ControlCode;
 use vm::commands::instruction::{
@@ -10,7 +10,7 @@ use vm::source::Source;
 
 const B0: BlockIndex = BlockIndex(0);
 
-/// The code of a worker whose root is a command.
+/// Compiles a worker whose root is `command`.
 fn code_of(command: &str) -> ControlCode {
     let script = format!("export const Worker = act((self, {{ outbox, fail }}) => {command})");
     let compiled =
@@ -30,7 +30,7 @@ fn branches_stand_in_their_parallel() {
     const PARALLEL: &str = "parallel([send(outbox, 1), send(outbox, 2)])";
     let missing = refused(PARALLEL, |code| {
         let Instruction::ParallelEnter { branches, .. } = &mut code.instructions[0] else {
-            panic!("a parallel begins with its instruction");
+            panic!("expected `ParallelEnter` as the first instruction");
         };
         branches.pop();
     });

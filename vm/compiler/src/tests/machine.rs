@@ -1,4 +1,4 @@
-//! Tests of the machine: what expressions and statements give, limits, stacks.
+//! Tests of the VM: expressions, statements, limits, metering and stack traces.
 
 use vm::bytecode::Instruction;
 use vm::data::{Data, FunctionIndex};
@@ -481,7 +481,7 @@ fn stacks_name_function_file_line_and_column() {
     );
 }
 
-/// Several reads and a comparison are one step; an error is about the read that fails.
+/// Several reads and a comparison are fused into one step, but an error must name the read that failed.
 #[test]
 fn an_error_in_a_chain_names_its_part() {
     for (reads, key) in [("m.a.b.c", "c"), ("m.z.b.c", "b"), ("m.a.b.c === 'x'", "c")] {
@@ -493,7 +493,7 @@ fn an_error_in_a_chain_names_its_part() {
     }
 }
 
-/// The instructions that a module uses.
+/// Returns the number of instructions that a module executes.
 fn used(module: &Module) -> u64 {
     let limits = Limits::default();
     let memory = Memory::default();
@@ -503,18 +503,18 @@ fn used(module: &Module) -> u64 {
     machine.used().instructions
 }
 
-/// What became one step counts as the instructions that it stands for.
+/// A fused step is metered as the instructions that it replaces.
 #[test]
 fn steps_count_as_their_instructions() {
     let used = |text: &str| used(&compile(text).unwrap());
-    // Ten rounds: comparison (3), jump, body (4), increment, jump back.
+    // Ten iterations: comparison (3), jump, body (4), increment, jump back.
     let round = "let n = 0; for (let i = 0; i < 10; i++) n = n + i; export default n";
     let no_round = "let n = 0; for (let i = 0; i < 0; i++) n = n + i; export default n";
     assert_eq!(used(round) - used(no_round), 100);
-    // A jump to the return more, which is done together with it.
+    // One extra jump, which is fused with the return.
     let (yes, no) = ("(n => n ? 1 : 2)(1)", "(n => n ? 1 : 2)(0)");
     assert_eq!(used(&default(yes)) - used(&default(no)), 1);
-    // A variable is written and read.
+    // One extra write and one extra read of a variable.
     for operator in ["+", "-", "*"] {
         let kept = default(&format!(
             "((a, b) => {{ const c = a {operator} b; return c }})(1, 2)"
@@ -528,7 +528,7 @@ fn default(text: &str) -> String {
     format!("export default {text}")
 }
 
-/// The condition of a loop stands in its steps twice, and counts as in its instructions.
+/// A loop condition is duplicated in the register steps, but metered as in the stack instructions.
 #[test]
 fn rounds_count_as_their_instructions() {
     for (text, rounds) in [
@@ -565,7 +565,7 @@ fn rounds_count_as_their_instructions() {
         let (exit, _) = targets()
             .find(|(_, target)| *target == Some(back + 1))
             .unwrap();
-        // The variable of a round is written in the same step as its value is found.
+        // The loop variable is written in the same step that fetches its value.
         let iterates = matches!(instructions[exit], Instruction::IterateNext { .. });
         let exit = exit as u32 + u32::from(iterates);
         let (round, last) = (back + 1 - start, exit + 1 - start);
@@ -578,7 +578,7 @@ fn rounds_count_as_their_instructions() {
     }
 }
 
-/// A function with more registers than a window has is done in full, and computes the same.
+/// A function with more registers than fit in a window uses the general path and computes the same results.
 #[test]
 fn functions_of_many_variables() {
     let body = "const m = { a: 7, b: { c: 'x', d: [1, 2, 3] }, n: null }, log = []; let i = 0, s = '', u;

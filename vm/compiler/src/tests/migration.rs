@@ -1,4 +1,4 @@
-//! Typical edits of scripts, each with a worker that waits in the old one: where it goes on, and what it does then.
+//! Tests migration with typical script edits: where a waiting worker resumes in the new script, and what it does next.
 
 use vm::data::{Address, Data};
 use vm::limits::{BuildLimits, Limits};
@@ -8,14 +8,14 @@ use vm::source::Source;
 use vm::turn::{Effect, Input, Outcome, TurnContext, turn};
 use vm::worker::{Identity, Intent, StepKey, Target, Worker};
 
-/// A run that is played by messages.
+/// A run that a test drives with inputs.
 pub(super) struct Played {
     pub(super) program: Program,
     worker: Worker,
-    /// What it has sent since it was looked at last, as `Name message`.
+    /// Messages sent since the last call to `sent`, as `Name message`.
     sent: Vec<String>,
     pub(super) timers: Vec<(u64, u64)>,
-    /// The keys of what it has said to services.
+    /// The step keys of the requests sent to services.
     pub(super) keys: Vec<StepKey>,
     pub(super) now_ms: u64,
 }
@@ -100,7 +100,7 @@ impl Played {
         }
     }
 
-    /// Gives messages, each in JSON.
+    /// Delivers JSON messages.
     pub(super) fn say(mut self, messages: &[&str]) -> Played {
         for message in messages {
             let body = Data::from_json(message, &Limits::default()).unwrap();
@@ -125,7 +125,7 @@ impl Played {
         self.moved_as(script, accepted, &[])
     }
 
-    /// With what the author says stands for what.
+    /// Migrates with explicit `--place` mappings.
     pub(super) fn moved_as(
         mut self,
         script: &str,
@@ -153,7 +153,7 @@ impl Played {
 
 pub(super) fn stays(played: Played, script: &str) -> Stays {
     match played.moved(script) {
-        Ok(played) => panic!("it moved to {:?}", played.worker),
+        Ok(played) => panic!("unexpectedly migrated to {:?}", played.worker),
         Err(why) => why,
     }
 }
@@ -478,7 +478,11 @@ fn an_open_call_takes_its_reply_in_the_new_script() {
             result: Data::text("ok")
         }
     );
-    assert_eq!(played.sent(), ["outbox 2"], "the bank hears nothing again");
+    assert_eq!(
+        played.sent(),
+        ["outbox 2"],
+        "the request to the bank is not repeated"
+    );
     let other = call("send(outbox, 1)").replace("Bank", "Safe");
     assert_eq!(
         stays(Played::start(&call("send(outbox, 1)")), &other),
@@ -557,12 +561,12 @@ fn a_state_of_another_version_is_converted_once() {
         .replace("({ ...old, limit: 5, from })", "{ old.limit; }")
         .replace("version: 2", "version: 3");
     let Stays::Failed(why) = stays(again(), &nothing) else {
-        panic!("it has no state now")
+        panic!("expected the migration to fail")
     };
     assert!(why.contains("`migrate` returned nothing"), "{why}");
 }
 
-/// A worker of steps: `?a` waits for `"a"`, anything else is sent.
+/// Builds a sequence in which `?a` waits for `"a"` and any other step is sent.
 fn steps(steps: &[&str]) -> String {
     let steps = steps.iter().map(|step| match step.strip_prefix('?') {
         Some(message) => format!("waitFor(m => m === \"{message}\")"),
@@ -735,7 +739,7 @@ fn pairs_that_mean_nothing_are_refused() {
     assert!(plan(&format!("{here}=99")).is_err());
     assert!(
         plan("99=1").is_ok(),
-        "it is for instances of another program"
+        "the mapping applies to instances of another program"
     );
     assert!("14".parse::<Placed>().is_err() && "=2".parse::<Placed>().is_err());
 }

@@ -1,4 +1,4 @@
-//! The check that decides whether a run moves: edits that it must refuse, and similar ones that it must accept.
+//! Tests the migration safety check with edits that it must reject and similar edits that it must accept.
 
 use vm::migration::{Accepted, Plan, Stays};
 
@@ -7,7 +7,7 @@ use super::migration_steps::fired;
 
 const PACKED: &str = r#"waitFor(m => m === "packed")"#;
 
-/// One command on each line, from line 2 on.
+/// Builds a sequence with one command per line, starting on line 2.
 fn lines(commands: &[&str]) -> String {
     format!("sequence([\n{}])", commands.join(",\n"))
 }
@@ -38,7 +38,7 @@ fn a_step_that_may_have_been_edited_and_moved_is_refused() {
         let placed = Played::start(&old).moved_as(&new, Accepted::default(), &["2=2"]);
         assert!(
             placed.is_ok(),
-            "the author says that the first step was only edited"
+            "the mapping declares that the first step was only edited"
         );
     }
 }

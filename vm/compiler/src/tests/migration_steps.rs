@@ -1,4 +1,4 @@
-//! Steps around a worker that moves: none comes twice or never, and services know those that are repeated.
+//! Tests that migration neither repeats nor skips steps, and that retried steps keep their idempotency keys.
 
 use vm::migration::{Accepted, Stays};
 use vm::turn::Input;
@@ -8,7 +8,7 @@ use super::migration::{Played, stays};
 const CHARGE: &str = r#"send(Bank, { charge: 5 }), waitFor(m => m === "packed"), fail("no van")"#;
 const TRIES: &str = "{ retry: { attempts: 3, backoff: 1000 } }";
 
-/// Lets the last timer fire.
+/// Fires the most recent timer.
 pub(super) fn fired(mut played: Played) -> Played {
     let (timer, at_ms) = played.timers.pop().unwrap();
     played.now_ms = at_ms;
@@ -31,7 +31,7 @@ fn a_step_that_is_tried_again_after_a_move_has_the_key_that_it_had() {
         let tried = fired(played.say(after));
         assert_eq!(tried.keys.len(), 2, "{old}");
         assert_eq!(tried.keys[0], tried.keys[1], "{old}");
-        // Once more, from a program with other places again.
+        // Migrate once more, to a program with different instruction positions.
         if old.contains("attempt") {
             let again = fired(tried.moved(old).unwrap().say(packed));
             assert_eq!(again.keys[2], again.keys[0]);
@@ -48,10 +48,13 @@ fn what_a_new_attempt_would_do_under_other_keys_stays() {
     );
     let paid = Played::start(&old).say(&[r#""paid""#]);
     assert_eq!(stays(paid, &new), Stays::Attempt);
-    assert!(Played::start(&old).moved(&new).is_ok(), "nothing came yet");
+    assert!(
+        Played::start(&old).moved(&new).is_ok(),
+        "no message has arrived yet"
+    );
 }
 
-/// What leaves a branch, a round or a child for what stands around it, or comes in from there: it may have been done.
+/// A step that moves into or out of a branch or loop may already have run.
 #[test]
 fn a_step_that_leaves_what_is_done_beside_a_wait_or_in_rounds_is_not_guessed() {
     let label = |inside: &str, behind: &str| {
@@ -144,7 +147,7 @@ fn a_changed_wait_does_not_hold_back_whoever_has_passed_it() {
     let mut moved = played.moved(&new).unwrap();
     moved.sent();
     assert_eq!(moved.say(&[r#"{"paid":1}"#]).sent(), ["outbox 2", "Log 1"]);
-    // Whoever waits at it is not at a certain place.
+    // A run that is waiting at the changed wait has no certain position.
     assert_eq!(stays(Played::start(&old), &new), Stays::Gone);
 }
 

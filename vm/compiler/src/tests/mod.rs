@@ -1,5 +1,4 @@
-//! Tests of the machine with scripts: built-ins, turns, migration. They stand here because `vm` alone has no scripts to
-//! run.
+//! Tests of built-ins, turns and migration that need compiled scripts, which the `vm` crate cannot produce by itself.
 
 mod builtins;
 mod control;

@@ -1,7 +1,7 @@
-//! Random workers move at random moments. To the same script they move nearly always, and do then what they would have
-//! done; to another one they move soundly or not at all.
+//! Migrates random workers at random points. Migration to an equivalent script must nearly always succeed and preserve
+//! behavior; migration to a different script must be sound or rejected.
 //!
-//! Random choices come from `TROUPE_SEED` (0 unless set), which a failure prints.
+//! `TROUPE_SEED` sets the random seed (default 0), which is printed on failure.
 
 use vm::data::{Address, Data};
 use vm::limits::{BuildLimits, Limits};
@@ -31,7 +31,7 @@ fn moved(
     Ok(moved.worker)
 }
 
-/// A worker as it comes back from the store.
+/// Returns the worker after an encode and decode round trip.
 fn stored(worker: &Worker, program: &Program, limits: &Limits) -> Worker {
     let stored = Worker::decode(&worker.encode(program), program, limits).unwrap();
     assert_eq!(&stored, worker);
@@ -85,7 +85,7 @@ fn random_workers_move_soundly_or_not_at_all() {
                     let expected = turn(&script, &mut stays, input.clone(), &context);
                     let actual = turn(&alike, &mut moved, input.clone(), &context);
                     let text = &script.source().text;
-                    // A wait for a value subscribes anew: what the old subscription is told is not for it.
+                    // A wait for a value subscribes again, so it ignores updates for the old subscription.
                     if worker.watches().next().is_none() {
                         assert_eq!(expected.effects, actual.effects, "{text}");
                         assert_eq!(stays.open_states(), moved.open_states(), "{text}");
@@ -101,11 +101,13 @@ fn random_workers_move_soundly_or_not_at_all() {
         }
         before = script;
     }
-    println!("{same} moved to the same script, {stayed} not; {others} to another one");
-    assert!(same > 9 * stayed, "{same} moved, {stayed} stayed");
+    println!(
+        "{same} migrated to the same script, {stayed} were rejected; {others} migrated to another script"
+    );
+    assert!(same > 9 * stayed, "{same} migrated, {stayed} rejected");
 }
 
-/// A worker of steps: a capital letter and `w…` are waited for, `u…` is added to a state, anything else is sent.
+/// Builds a worker that waits for steps `A` to `C` and `w…`, appends steps `u…` to a state, and sends all others.
 fn steps(steps: &[String]) -> String {
     let steps = steps.iter().map(|step| match step.chars().next() {
         Some('A'..='C' | 'w') => format!("waitFor(m => m === '{step}')"),
@@ -136,7 +138,7 @@ fn edited(random: &mut Random, old: &[String]) -> Vec<String> {
     new
 }
 
-/// Gives whatever is waited for until the run stands at its end; what it has taken, sent and added to its state.
+/// Delivers the awaited message up to `turns` times, and logs accepted and sent messages in `performed`.
 fn finish(program: &Program, worker: &mut Worker, did: &mut Vec<String>, turns: usize) {
     let limits = Limits::default();
     let waited = ["A", "B", "C"].map(str::to_owned).into_iter();
@@ -178,7 +180,7 @@ fn said(effect: &vm::turn::Effect) -> Option<String> {
     }
 }
 
-/// Steps of the longest worker.
+/// Maximum number of steps in a worker.
 const LONGEST: usize = 10;
 
 #[test]
@@ -233,6 +235,6 @@ fn no_step_is_repeated_or_left_out_by_a_move() {
             assert_eq!(times, 1, "{step} of {old:?}, now {new:?}: {did:?}");
         }
     }
-    println!("{count} of {all} moved");
-    assert!(3 * count > all, "{count} of {all} moved");
+    println!("{count} of {all} migrated");
+    assert!(3 * count > all, "{count} of {all} migrated");
 }

@@ -1,8 +1,7 @@
-//! Storing the branches of a worker before and after any instruction changes nothing: a turn that is
-//! taken apart and put together again at each step does what it does in one piece.
+//! Tests that saving and restoring a worker's branches at every instruction does not change the result of a turn.
 //!
-//! The scripts are those of the manual, so that every command is among them, and random trees of commands. Random
-//! choices come from `TROUPE_SEED` (0 unless set), which a failure prints.
+//! The scripts are those in `tests/lang`, which use every command, and random command trees. `TROUPE_SEED` sets the
+//! random seed (default 0), which is printed on failure.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +14,7 @@ use vm::worker::{CallId, Identity, Worker};
 
 use crate::test_support::{Random, manual, worker_script};
 
-/// Something that a source could tell.
+/// Returns a random update from a source.
 fn told(random: &mut Random, watch: CallId) -> Input {
     let known = [
         r#"{"value":3}"#,
@@ -34,7 +33,7 @@ fn told(random: &mut Random, watch: CallId) -> Input {
     }
 }
 
-/// The next input that a host could give.
+/// Returns a random input that is valid for the worker's current state.
 pub(crate) fn next_input(random: &mut Random, worker: &Worker, messages: &[Data]) -> Input {
     if random.below(20) == 0 {
         return Input::Cancel;
@@ -70,7 +69,7 @@ pub(crate) fn next_input(random: &mut Random, worker: &Worker, messages: &[Data]
     }
 }
 
-/// The kinds of instructions that a program has, by their names.
+/// Collects the names of the instruction kinds in a program.
 fn kinds(program: &Program, found: &mut BTreeSet<String>) {
     let workers = program.workers();
     for instruction in workers.flat_map(|worker| &worker.code.instructions) {
@@ -80,7 +79,7 @@ fn kinds(program: &Program, found: &mut BTreeSet<String>) {
     }
 }
 
-/// Gives a worker random inputs, in one piece and taken apart at each instruction.
+/// Delivers random inputs and compares normal turns with turns that are suspended at every instruction.
 fn compare(random: &mut Random, program: &Program, name: &str, messages: &[Data]) {
     let limits = Limits {
         turn_instructions: 3000,
@@ -114,7 +113,7 @@ fn compare(random: &mut Random, program: &Program, name: &str, messages: &[Data]
         ) {
             break;
         }
-        // Between turns the whole worker is stored.
+        // The whole worker is encoded between turns.
         let stored = Worker::decode(&pieces.encode(program), program, &limits);
         pieces = stored.unwrap_or_else(|error| panic!("{error}\n{source}"));
         input = next_input(random, &whole, messages);

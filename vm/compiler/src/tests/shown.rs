@@ -1,4 +1,4 @@
-//! Where in the script each effect of a turn was made.
+//! Tests the source locations reported for the effects of a turn.
 
 use vm::data::Data;
 use vm::limits::{BuildLimits, Limits};
@@ -60,6 +60,6 @@ fn each_effect_has_the_line_of_its_command() {
     assert_eq!(sums.next_back(), Some(&Data::Number(3.0)));
     run(message(4.0));
     let (lines, shown) = run(Input::Timer { timer: 1 });
-    assert_eq!(lines, [6], "`fail` keeps what was sent");
+    assert_eq!(lines, [6], "`fail` preserves earlier sends");
     assert!(matches!(shown.turn.outcome, Outcome::Failed { .. }));
 }

@@ -1,4 +1,4 @@
-//! What the verifier accepts of changed code never panics.
+//! Tests that mutated bytecode never panics if the verifier accepts it.
 
 use vm::bytecode::Instruction;
 use vm::bytecode::verify::verify;
@@ -22,7 +22,7 @@ const o = { x: 1, 2: 3, f() { return 5 } }; o.x += 2; o['y'] ??= 4; delete o.x;
 export default [walk({ q: { r: 2 }, z: 1 }), fs[1](), counter(), o, o.f(...[1]), (function f(n) { return n ? f(n - 1) : 'end' })(4)];
 ";
 
-/// A small generator of numbers from a seed (xorshift).
+/// An xorshift random number generator.
 fn next(state: &mut u64) -> u64 {
     *state ^= *state << 13;
     *state ^= *state >> 7;
@@ -30,7 +30,7 @@ fn next(state: &mut u64) -> u64 {
     *state
 }
 
-/// Instructions that the mutations draw from, with operands that are often just out of range.
+/// Returns a random instruction whose operands are often just out of range.
 fn random_instruction(state: &mut u64, known: &[Instruction]) -> Instruction {
     let mut instruction = known[next(state) as usize % known.len()];
     if next(state).is_multiple_of(3) {
@@ -87,7 +87,7 @@ fn accepted_code_never_panics() {
         }
         if verify(&mut mutant.code).is_ok() {
             accepted += 1;
-            // Whatever it gives or throws: it must end, without a panic.
+            // Any result or error is fine, as long as the run ends without a panic.
             let _ = run(&mutant, &limits);
         }
     }

@@ -1,4 +1,4 @@
-//! Finds what is TypeScript in statements, functions and expressions.
+//! Erases TypeScript syntax from statements, functions and expressions.
 
 use oxc_ast::ast::*;
 use oxc_ast_visit::{Visit, walk};
@@ -11,7 +11,7 @@ use super::edits::Edits;
 use super::finder::Finder;
 use super::{classes, enums, modules};
 
-/// The text of a module without its types.
+/// Returns the text of a module with its types erased.
 pub(super) fn without_types(
     text: &str,
     program: &Program<'_>,
@@ -32,7 +32,7 @@ pub(super) fn without_types(
 }
 
 impl Finder<'_> {
-    /// Whether the declaration says nothing to an engine; it is blanked, then.
+    /// Erases a declaration if it has no run-time effect, and returns whether it did.
     fn is_type(&mut self, declaration: &Declaration<'_>, whole: Span) -> bool {
         let is_type = match declaration {
             Declaration::TSTypeAliasDeclaration(_)
@@ -47,13 +47,13 @@ impl Finder<'_> {
             Declaration::TSEnumDeclaration(known) => known.declare,
             Declaration::TSNamespaceDeclaration(known) => {
                 if !known.declare {
-                    let hint = "export the functions of the namespace from a module of their own";
+                    let hint = "export the namespace's members from a separate module";
                     self.refuse(known.span, "a `namespace`", hint);
                 }
                 true
             }
             Declaration::TSImportEqualsDeclaration(known) => {
-                let hint = "write `import … from`";
+                let hint = "use `import … from`";
                 self.refuse(known.span, "`import … =`", hint);
                 true
             }
@@ -93,7 +93,7 @@ impl<'a> Visit<'a> for Finder<'_> {
                 self.edits.blank_statement(export.span);
             }
             Statement::TSExportAssignment(export) => {
-                self.refuse(export.span, "`export =`", "write `export default`");
+                self.refuse(export.span, "`export =`", "use `export default`");
             }
             Statement::TSNamespaceExportDeclaration(export) => {
                 self.edits.blank_statement(export.span);
@@ -166,7 +166,7 @@ impl<'a> Visit<'a> for Finder<'_> {
             let lines = self.text[start as usize..end as usize]
                 .matches('\n')
                 .count();
-            // No line may end between the parameters and `=>`: it ends behind it instead.
+            // A line break is not allowed before `=>`, so move the breaks after it.
             if let (1.., Some(at)) = (lines, self.find("=>", end, arrow.body.span().start)) {
                 let breaks = "\n".repeat(lines);
                 self.edits.replace(start, at + 2, format!(" =>{breaks}"));

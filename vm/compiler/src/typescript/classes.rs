@@ -1,12 +1,11 @@
-//! What TypeScript adds to classes: modifiers, abstract members, interfaces that are implemented, and
-//! constructors that declare properties.
+//! Erases TypeScript class syntax: modifiers, abstract members, `implements` clauses and parameter properties.
 
 use oxc_ast::ast::*;
 use oxc_span::{GetSpan, Span};
 
 use super::finder::Finder;
 
-/// Words before a member that say nothing to an engine.
+/// Member modifiers that have no run-time effect.
 const MODIFIERS: [&str; 7] = [
     "public",
     "private",
@@ -17,7 +16,7 @@ const MODIFIERS: [&str; 7] = [
     "abstract",
 ];
 
-/// Makes spaces of the modifiers between two offsets.
+/// Replaces the modifiers between two offsets with spaces.
 pub(super) fn blank_modifiers(finder: &mut Finder<'_>, start: u32, end: u32) {
     let Some(part) = finder.text.get(start as usize..end as usize) else {
         return;
@@ -32,7 +31,7 @@ pub(super) fn blank_modifiers(finder: &mut Finder<'_>, start: u32, end: u32) {
     }
 }
 
-/// `abstract` before a class, and what it implements.
+/// Erases `abstract` and the `implements` clause of a class.
 pub(super) fn heading(finder: &mut Finder<'_>, class: &Class<'_>) {
     let body = class.body.span.start;
     if class.r#abstract
@@ -65,7 +64,7 @@ pub(super) fn heading(finder: &mut Finder<'_>, class: &Class<'_>) {
     }
 }
 
-/// A member. False where nothing is left of it.
+/// Erases the types of a member. Returns false if the whole member was removed.
 pub(super) fn element(finder: &mut Finder<'_>, element: &ClassElement<'_>) -> bool {
     match element {
         ClassElement::TSIndexSignature(known) => whole(finder, known.span),
@@ -115,7 +114,7 @@ fn modifiers(finder: &mut Finder<'_>, span: Span, decorators: &[Decorator<'_>], 
     blank_modifiers(finder, start, key.start);
 }
 
-/// `constructor(private x)` sets `this.x`: at the beginning, or behind the call of `super`.
+/// Adds `this.x = x` for `constructor(private x)`, at the start of the body or after the `super` call.
 fn declared_properties(finder: &mut Finder<'_>, constructor: &Function<'_>) {
     let mut text = String::new();
     for parameter in &constructor.params.items {

@@ -1,42 +1,42 @@
-//! Changes to a text that leave its lines where they are.
+//! Text edits that preserve line numbers.
 
 use oxc_span::Span;
 
-/// Changes, each of a part of the text that no other changes, unless it lies wholly inside.
+/// A set of edits. Two edits must be disjoint, or one must contain the other.
 #[derive(Default)]
 pub(super) struct Edits {
     all: Vec<(Span, Edit)>,
 }
 
 enum Edit {
-    /// Spaces; a first character instead of the first space, where there is one.
+    /// Replaces a range with spaces, optionally starting with the given character.
     Blank(Option<char>),
-    /// Another text, with line breaks behind it for those that it replaces.
+    /// Replaces a range with text, padded with line breaks to preserve the line count.
     Text(String),
 }
 
 impl Edits {
-    /// Makes spaces of a part.
+    /// Replaces a range with spaces.
     pub(super) fn blank(&mut self, start: u32, end: u32) {
         if start < end {
             self.all.push((Span::new(start, end), Edit::Blank(None)));
         }
     }
 
-    /// Makes spaces of a whole statement or element: a semicolon keeps its neighbours apart.
+    /// Replaces a statement or member with spaces and a semicolon, which keeps its neighbors separate.
     pub(super) fn blank_statement(&mut self, span: Span) {
         self.all.push((span, Edit::Blank(Some(';'))));
     }
 
-    /// Puts another text in the place of a part, which may be empty.
+    /// Replaces a range, which may be empty, with `text`.
     pub(super) fn replace(&mut self, start: u32, end: u32, text: impl Into<String>) {
         self.all
             .push((Span::new(start, end), Edit::Text(text.into())));
     }
 
-    /// The text with all changes.
+    /// Returns the text with all edits applied.
     pub(super) fn apply(mut self, text: &str) -> String {
-        // Of two that begin together the longer one comes first and wins.
+        // If two edits start at the same offset, the longer one wins.
         self.all
             .sort_by_key(|(span, _)| (span.start, std::cmp::Reverse(span.end)));
         let mut out = String::with_capacity(text.len());

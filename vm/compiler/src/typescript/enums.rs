@@ -1,12 +1,12 @@
-//! An enum as an object, with its numbers as keys too, on its first line.
+//! Translates a TypeScript enum to a single line of JavaScript, including the reverse mapping of numbers.
 
 use oxc_ast::ast::{TSEnumDeclaration, TSEnumMemberName};
 use oxc_span::GetSpan;
 
-/// `var Colour = (Colour => { … return Colour; })({});`
+/// Returns `var Colour = (Colour => { … return Colour; })({});`.
 ///
-/// Each member is a constant inside, so that later ones can name it. One without a value is one more than
-/// the one before.
+/// Each member is declared as a constant, so that later initializers can refer to it. A member without an initializer
+/// is the previous value plus one.
 pub(super) fn as_object(text: &str, known: &TSEnumDeclaration<'_>) -> String {
     let name = known.id.name.as_str();
     let mut members = String::new();

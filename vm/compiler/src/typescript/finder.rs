@@ -1,6 +1,4 @@
-//! What is found of TypeScript while a file is walked through.
-//!
-//! Before: `blanks`, `classes`, `modules`, which look for it. After: `edits`, which are made of it.
+//! Collects edits and errors while the types of a file are erased.
 
 use oxc_semantic::Scoping;
 use oxc_span::Span;
@@ -18,26 +16,25 @@ pub(super) struct Finder<'t> {
 
 impl Finder<'_> {
     pub(super) fn refuse(&mut self, span: Span, what: &str, hint: &str) {
-        let message = format!("{what} cannot be erased as a type");
+        let message = format!("{what} is not supported because it cannot be erased like a type");
         self.errors
             .push(Diagnostic::error(codes::REFUSED, span.into(), message).with_hint(hint));
     }
 
-    /// Where a mark (`?`, `!`, a word) stands between two offsets.
+    /// Returns the offset of a token (`?`, `!` or a word) between two offsets.
     pub(super) fn find(&self, mark: &str, start: u32, end: u32) -> Option<u32> {
         let part = self.text.get(start as usize..end as usize)?;
         part.find(mark).map(|at| start + at as u32)
     }
 
-    /// Makes a space of a mark between two offsets.
+    /// Replaces a character between two offsets with a space.
     pub(super) fn blank_mark(&mut self, mark: char, start: u32, end: u32) {
         if let Some(at) = self.find(mark.encode_utf8(&mut [0; 4]), start, end) {
             self.edits.blank(at, at + 1);
         }
     }
 
-    /// Makes spaces of a type behind an expression. A line behind it that would now continue the
-    /// expression is kept apart.
+    /// Erases a type after an expression. Inserts a semicolon if the next line would otherwise continue the expression.
     pub(super) fn blank_behind(&mut self, start: u32, end: u32) {
         let rest = self.text.get(end as usize..).unwrap_or_default();
         let next = rest.trim_start();

@@ -1,8 +1,8 @@
-//! A module as plain JavaScript for another engine, each line and nearly each column where it was.
+//! Converts TypeScript test files and their imports to JavaScript for the engine that runs `troupe test`.
 //!
-//! Before: a test file, or a module that one imports. After: the engine that runs `troupe test`. Types
-//! become spaces; what TypeScript has at run time (enums, properties that a constructor declares) becomes
-//! JavaScript on its first line. Scripts of workers do not come this way: `functions` reads their types.
+//! Types are replaced with spaces, which preserves all line numbers and nearly all columns. Enums and parameter
+//! properties become single-line JavaScript. Worker scripts do not use this module: `functions` skips their types
+//! directly.
 
 mod blanks;
 mod classes;
@@ -23,37 +23,36 @@ use vm::source::{Source, Span};
 
 use crate::syntax::syntax_error;
 
-/// A module without types, and what is to be known before it runs.
+/// A module with its types erased, and its imports and exports.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Plain {
-    /// JavaScript.
+    /// The JavaScript source.
     pub text: String,
-    /// The modules that it imports or exports from, types aside, in the order of the text.
+    /// The modules that it imports or re-exports, in source order, excluding type-only imports.
     pub imports: Vec<Import>,
-    /// The names that it exports, types aside; `default` among them.
+    /// The exported value names, including `default`.
     pub exports: Vec<String>,
-    /// Whether it exports all of another module, too: then it has more names than those.
+    /// Whether it re-exports all of another module, so that `exports` may be incomplete.
     pub exports_more: bool,
-    /// Whether it makes workers: it reads `act`, which it has not declared itself.
+    /// Whether it defines workers, meaning that it uses the global `act` or imports it from `troupe`.
     pub makes_workers: bool,
 }
 
 /// An import of a module.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Import {
-    /// What is imported, as it is written.
+    /// The module specifier.
     pub specifier: String,
-    /// Where that stands.
+    /// The span of the specifier.
     pub span: Span,
-    /// The exports of it that are imported by name, types aside; `default` among them.
+    /// The value names that are imported, including `default`.
     pub names: Vec<(String, Span)>,
 }
 
-/// Erases the types of a module, where its name says that it has some.
+/// Parses a module and erases its types if it has a TypeScript file name.
 ///
 /// # Errors
-/// The text is not JavaScript or TypeScript, or uses what cannot be erased: `namespace`, `import … =`,
-/// `export =`.
+/// Fails on a syntax error, or on syntax that cannot be erased: `namespace`, `import … =` and `export =`.
 pub fn erase(source: &Source, limits: &BuildLimits) -> Result<Plain, Vec<Diagnostic>> {
     crate::syntax::check_nesting(source, limits)?;
     let allocator = Allocator::default();
@@ -70,7 +69,7 @@ pub fn erase(source: &Source, limits: &BuildLimits) -> Result<Plain, Vec<Diagnos
         .collect();
     if !errors.is_empty() || parsed.panicked {
         if errors.is_empty() {
-            let message = "the text could not be parsed";
+            let message = "cannot parse this file";
             let code = vm::codes::SYNTAX;
             errors.push(Diagnostic::error(code, Span::default(), message));
         }

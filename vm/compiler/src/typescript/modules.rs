@@ -1,4 +1,4 @@
-//! Imports and exports: which modules are read, what is left without types.
+//! Lists a module's imports and exports, and removes the type-only ones.
 
 use oxc_ast::ast::*;
 use oxc_semantic::Scoping;
@@ -7,7 +7,7 @@ use oxc_span::{GetSpan, Span};
 use super::Import;
 use super::finder::Finder;
 
-/// The modules that are imported or exported from. In TypeScript an import that is only a type has no name.
+/// Returns the modules that are imported or re-exported. In TypeScript, names used only as types are omitted.
 pub(super) fn imports(
     program: &Program<'_>,
     scoping: &Scoping,
@@ -42,7 +42,7 @@ pub(super) fn imports(
     imports.collect()
 }
 
-/// The export that is imported, where it is one by name and no type.
+/// Returns the imported name, unless the specifier is a type or a namespace.
 fn named_import(specifier: &ImportDeclarationSpecifier<'_>) -> Option<(String, vm::source::Span)> {
     match specifier {
         ImportDeclarationSpecifier::ImportSpecifier(one) if one.import_kind.is_type() => None,
@@ -56,7 +56,7 @@ fn named_import(specifier: &ImportDeclarationSpecifier<'_>) -> Option<(String, v
     }
 }
 
-/// Whether a name is used as a value.
+/// Returns whether a binding is used as a value.
 fn is_value(scoping: &Scoping, binding: &BindingIdentifier<'_>) -> bool {
     let symbol = binding.symbol_id.get();
     symbol.is_some_and(|symbol| {
@@ -65,7 +65,7 @@ fn is_value(scoping: &Scoping, binding: &BindingIdentifier<'_>) -> bool {
     })
 }
 
-/// Whether all of another module is exported, too.
+/// Returns whether the module contains `export *`.
 pub(super) fn exports_more(program: &Program<'_>) -> bool {
     let mut statements = program.body.iter();
     statements.any(|statement| {
@@ -73,7 +73,7 @@ pub(super) fn exports_more(program: &Program<'_>) -> bool {
     })
 }
 
-/// Whether `act` is imported from the language.
+/// Returns whether `act` is imported from `troupe`.
 pub(super) fn imports_act(program: &Program<'_>) -> bool {
     program.body.iter().any(|statement| {
         let Statement::ImportDeclaration(import) = statement else {
@@ -86,7 +86,7 @@ pub(super) fn imports_act(program: &Program<'_>) -> bool {
     })
 }
 
-/// The names that are exported.
+/// Returns the exported value names.
 pub(super) fn exports(program: &Program<'_>) -> Vec<String> {
     let mut names = Vec::new();
     for statement in &program.body {
@@ -137,7 +137,7 @@ fn listed(specifiers: &[ExportSpecifier<'_>], names: &mut Vec<String>) {
     names.extend(values.map(|specifier| specifier.exported.name().to_string()));
 }
 
-/// Whether a default export is a type.
+/// Returns whether a default export is a type.
 pub(super) fn is_default_type(declaration: &ExportDefaultDeclarationKind<'_>) -> bool {
     match declaration {
         ExportDefaultDeclarationKind::TSInterfaceDeclaration(_) => true,
@@ -146,7 +146,7 @@ pub(super) fn is_default_type(declaration: &ExportDefaultDeclarationKind<'_>) ->
     }
 }
 
-/// Leaves of an import what is used as a value, as TypeScript does; of one without names, all.
+/// Removes the specifiers that are not used as values, as TypeScript does. Side-effect imports are kept.
 pub(super) fn import(finder: &mut Finder<'_>, import: &ImportDeclaration<'_>) {
     let Some(specifiers) = &import.specifiers else {
         return;
@@ -183,7 +183,7 @@ pub(super) fn import(finder: &mut Finder<'_>, import: &ImportDeclaration<'_>) {
     }
 }
 
-/// Leaves of `export { … }` what is no type.
+/// Removes the types from `export { … }`.
 pub(super) fn export_list(
     finder: &mut Finder<'_>,
     span: Span,

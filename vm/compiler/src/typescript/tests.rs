@@ -1,4 +1,4 @@
-//! What is left of TypeScript, and that lines stay where they are.
+//! Tests that type erasure produces the expected JavaScript and preserves line numbers.
 
 use vm::limits::BuildLimits;
 use vm::source::Source;
@@ -10,7 +10,7 @@ fn plain(text: &str) -> Result<Plain, Vec<Diagnostic>> {
     erase(&Source::new("test.ts", text), &BuildLimits::default())
 }
 
-/// Checks the text that is left, spaces aside, and that each line is where it was.
+/// Asserts the output, ignoring whitespace, and that the line count is unchanged.
 fn check(cases: &[(&str, &str)]) {
     let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
     let mut wrong = Vec::new();
@@ -194,7 +194,7 @@ fn what_cannot_be_erased_is_refused_with_its_place() {
     let error = |text: &str| plain(text).unwrap_err().remove(0);
     assert_eq!(
         error("namespace A { export const b = 1 }").message,
-        "a `namespace` cannot be erased as a type"
+        "a `namespace` is not supported because it cannot be erased like a type"
     );
     assert_eq!(error("import a = require('a'); a();").code.code, "E0102");
     assert_eq!(error("let x: = 1").code.code, "E0101");

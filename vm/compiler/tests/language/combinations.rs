@@ -1,9 +1,9 @@
-//! Random combinations of commands: what a worker keeps is always what its program can have made, and
-//! its timers are those that its host has armed.
+//! Runs random command trees and checks that a worker always survives encoding, and that its timers and subscriptions
+//! match the host's.
 //!
-//! Scripts are put together at random and given random inputs by a host that arms timers, restarts what
-//! failed and stores the worker between turns. Random choices come from `TROUPE_SEED` (0 unless set),
-//! which a failure prints; `TROUPE_SCRIPTS` says how many scripts.
+//! The host delivers random inputs, arms timers, restarts failed runs and encodes the worker between turns.
+//! `TROUPE_SEED` sets the random seed (default 0), which is printed on failure. `TROUPE_SCRIPTS` sets the number of
+//! scripts.
 
 use std::collections::BTreeSet;
 
@@ -38,7 +38,7 @@ impl Host<'_> {
         turn(self.program, worker, input, &context)
     }
 
-    /// Gives an input. False when the run is over.
+    /// Delivers an input. Returns false if the run has ended.
     fn give(&mut self, input: &Input) -> bool {
         let before = self.worker.clone();
         let bytes = before.encode(self.program);

@@ -1,14 +1,17 @@
-//! Random trees of commands, and the generator that chooses.
+//! Generates random worker scripts.
 //!
-//! Before: tests that need workers nobody wrote. Guarantees: every script compiles; states, messages, loops, sequences
-//! and undos are referred to only where they are open. Included by path, also by tests inside of the crate.
+//! Every script compiles: states, messages, loops, sequences and undos are used only in their scope. The crate's unit
+//! tests also include this file by path.
 
-/// SplitMix64, for tests that choose at random.
+/// A SplitMix64 random number generator.
 pub(crate) struct Random(u64);
 
 impl Random {
-    /// Seeded by `TROUPE_SEED` (0 unless set), which is printed.
-    #[expect(clippy::disallowed_methods, reason = "a test's seed can be given")]
+    /// Creates a generator from `TROUPE_SEED` (default 0) and prints the seed.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "the seed of a test is configurable"
+    )]
     pub(crate) fn from_environment() -> Random {
         let seed = std::env::var("TROUPE_SEED").ok();
         let seed = seed.and_then(|seed| seed.parse().ok()).unwrap_or(0);
@@ -24,7 +27,7 @@ impl Random {
         mixed ^ (mixed >> 31)
     }
 
-    /// Less than the bound; 0 where that is 0.
+    /// Returns a number below `bound`, or 0 if `bound` is 0.
     pub(crate) fn below(&mut self, bound: usize) -> usize {
         (self.next() % bound.max(1) as u64) as usize
     }
@@ -34,7 +37,7 @@ impl Random {
     }
 }
 
-/// A module whose worker `Random` is a tree of commands put together at random.
+/// Returns a module whose worker `Random` is a random command tree.
 pub(crate) fn worker_script(random: &mut Random) -> String {
     let mut writer = Writer { random, names: 0 };
     let body = writer.sequence(&Scope::default());
@@ -43,14 +46,14 @@ pub(crate) fn worker_script(random: &mut Random) -> String {
     )
 }
 
-/// What a command may refer to where it stands.
+/// The names in scope at a command.
 #[derive(Clone, Default)]
 struct Scope {
     states: Vec<String>,
     messages: Vec<String>,
-    /// Items, errors: anything that can be read.
+    /// Other readable refs, such as items and errors.
     values: Vec<String>,
-    /// `done`, and loops.
+    /// The available `done`, `break` and `continue` calls.
     jumps: Vec<String>,
     children: Vec<String>,
     in_saga: bool,
@@ -202,7 +205,7 @@ impl Writer<'_> {
         )
     }
 
-    /// A child whose end is waited for.
+    /// Generates a `spawn` that waits for the child's result.
     fn result(&mut self, scope: &Scope) -> String {
         let (child, value) = (self.name("c"), self.name("v"));
         let timing = self.timing(scope).replacen(", {", ",", 1);
@@ -255,7 +258,7 @@ impl Writer<'_> {
         )
     }
 
-    /// After which errors there is no other try.
+    /// Generates an optional `unless` predicate.
     fn unless(&mut self) -> &'static str {
         ["", ", unless: e => e === 1 || e.code"][self.random.below(2)]
     }
@@ -302,7 +305,7 @@ impl Writer<'_> {
         }
     }
 
-    /// Items that give values.
+    /// Generates a `forEach` with results.
     fn gathered(&mut self, item: &str, scope: Scope) -> String {
         let (done, list) = (self.name("done"), self.name("l"));
         let mut inner = scope.clone();

@@ -1,7 +1,7 @@
-//! What is far too large, too deep or too long ends with an error that names its limit: never with a hang, a panic or an
-//! overflow of the stack, which would end this process.
+//! Tests that oversized, deeply nested or endless input fails with a limit error, never with a hang, panic or stack
+//! overflow.
 //!
-//! Times are not measured: each turn's instructions are, against the limit that it was given.
+//! The tests check instruction counts against the limits rather than measuring time.
 
 use compiler::compile;
 use vm::{
@@ -9,7 +9,7 @@ use vm::{
     Worker, turn,
 };
 
-/// The first refusal of a text; none where it compiles.
+/// Returns the first compile error of a script, if any.
 fn refusal(language: &str, text: String) -> Option<String> {
     let source = Source::new(format!("large.{language}"), text);
     let diagnostics = compile(&source, &BuildLimits::default()).err()?;
@@ -18,7 +18,7 @@ fn refusal(language: &str, text: String) -> Option<String> {
     Some(format!("{} {}", first.code.code, first.message))
 }
 
-/// Those of the refusals that are not of the allowed codes.
+/// Returns the compile error of a script unless its code is in `allowed`.
 fn unexpected(language: &str, name: &str, value: &str, allowed: &[&str]) -> Option<String> {
     let error = refusal(language, worker(value))?;
     (!allowed.contains(&&error[..5])).then(|| format!("{name}: {error}"))
@@ -73,7 +73,7 @@ fn operands() -> Vec<(&'static str, String)> {
     ]
 }
 
-/// Parameters, patterns, statements and expressions of a kind that nest by themselves.
+/// Oversized or deeply nested parameters, patterns, regular expressions and statements.
 #[rustfmt::skip]
 fn functions() -> Vec<(&'static str, String)> {
     vec![
@@ -147,8 +147,8 @@ fn large_trees_of_commands_are_refused() {
         ("texts", "send(outbox, Array(60).fill(0).reduce(v => v + v, 'ab'))".to_owned()),
     ] {
         let error = refusal("js", act(&body)).expect(name);
-        // A literal of that depth is most likely one that contains itself.
-        let is_expected = error.starts_with("E04") || error.starts_with("E0206 a value given");
+        // A literal this deep is reported as possibly cyclic.
+        let is_expected = error.starts_with("E04") || error.starts_with("E0206 a value passed");
         if !is_expected {
             wrong.push(format!("{name}: {error}"));
         }
@@ -156,7 +156,7 @@ fn large_trees_of_commands_are_refused() {
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
 }
 
-/// Runs a function in one turn; the code of its error, or its result as JSON.
+/// Runs a function in one turn and returns its error, or its result as JSON.
 fn ran(function: &str, limits: &Limits) -> String {
     let script = format!(
         "export const Large = act((self, {{ complete }}) => complete(computeState([], {function})))"
@@ -206,7 +206,7 @@ fn ran(function: &str, limits: &Limits) -> String {
     }
 }
 
-/// Functions, and how each ends with small limits: the beginning of a code, or of its result.
+/// Functions and the expected prefix of their error code or result under small limits.
 #[rustfmt::skip]
 const ENDS: &[(&str, &str)] = &[
     ("() => { let s = 'ab'; for (;;) s += s }", "E0402"),
@@ -291,7 +291,7 @@ fn values_beyond_measure_end_with_a_limit() {
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
 }
 
-/// Work on texts of 300,000 units (`a` equal to `b`, but not the same) and a list of a thousand such.
+/// Operations on two distinct but equal strings `a` and `b` of 300,000 code units, and on a list of 1,000 of them.
 #[rustfmt::skip]
 const LONG: &[&str] = &[
     "n += a === b",
@@ -359,7 +359,7 @@ const LONG: &[&str] = &[
     "n += l.sort().length",
 ];
 
-/// What a built-in does is counted by the length of what it works on: else few instructions would take forever.
+/// Built-ins are metered by input size. Otherwise a few instructions could run for a very long time.
 #[test]
 fn work_on_long_values_is_counted() {
     let limits = Limits {

@@ -1,6 +1,6 @@
-//! The language from outside: random combinations of commands, limits, what workers offer. The crate's public interface
-//! comes before it. Leaves to others: the pages of the manual, which run in a sandbox.
-//! One binary, since each would be linked with the whole machine again.
+//! Tests the language through the crate's public interface: random command trees, limits and message redelivery.
+//!
+//! The tests share one binary to save link time.
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
 mod combinations;

@@ -1,5 +1,4 @@
-//! When a host has to offer messages again that a worker did not want: only when it may want them now,
-//! or when they are to be dropped.
+//! Tests that the host is asked to offer retained messages again only if the worker may now accept or drop them.
 
 use compiler::compile;
 use vm::{
@@ -69,7 +68,10 @@ fn a_loop_that_comes_back_to_its_wait_wants_nothing_else() {
     assert!(!taken.offers_again);
     assert!(desk.ring().offers_again, "the first branch waits now");
     let taken = desk.say(2.0);
-    assert!(taken.offers_again, "and now for something else");
+    assert!(
+        taken.offers_again,
+        "the first branch waits for a different message now"
+    );
     assert!(!desk.say(1.0).offers_again);
 }
 

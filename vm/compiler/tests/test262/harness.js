@@ -1,5 +1,5 @@
-// What a test of the standard's suite calls, in our language: functions have no properties here, so that
-// `assert.sameValue` is written `assert_sameValue`, and a constructor is named by its text.
+// Replaces the test262 harness using only supported features. Functions have no properties in scripts, so
+// `assert.sameValue` becomes `assert_sameValue`, and constructors are passed by name.
 const Test262Error = message => {
   const error = new Error(message)
   error.name = 'Test262Error'

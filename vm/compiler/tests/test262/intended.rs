@@ -1,42 +1,39 @@
-//! Failures that are meant: what our language does otherwise than the standard, each with the tests that show it.
+//! Intentional deviations from ECMAScript, with the test262 failures that each one explains.
 //!
-//! A failure is meant where a pattern is a part of `PATH: WHY`. The runner counts them by reason, and ends with an error
-//! where a test fails for another.
+//! A failure is expected if a pattern is a substring of `PATH: MESSAGE`. The runner counts failures by reason and fails
+//! if one has no reason.
 
-/// A reason, and the patterns of the tests that fail for it.
+/// A reason and the patterns of the failures that it explains.
 type Reason = (&'static str, &'static [&'static str]);
 
 const REASONS: &[Reason] = &[
     (
-        "the methods of `Set` of ECMAScript 2025 are not there",
+        "the `Set` methods of ECMAScript 2025 are not supported",
         &["built-ins/Set/prototype/", "staging/set-methods/"],
     ),
     (
-        "arrays have items only, and no properties with names",
+        "arrays have no named properties",
         &["arrays have items only"],
     ),
     (
-        "arrays are dense: one of 2 ** 32 items is beyond the limit of memory",
+        "arrays are dense, so 2 ** 32 elements exceed the memory limit",
         &["limit `turn_allocated_bytes`"],
     ),
     (
-        "a test of all characters is beyond the limit of instructions",
+        "testing every character exceeds the instruction limit",
         &["limit `turn_instructions`"],
     ),
     (
-        "groups of a pattern nest up to a limit",
+        "the nesting of regular expression groups is limited",
         &["groups nest deeper"],
     ),
+    ("assignment to a constant is a compile error", &["E0105 "]),
     (
-        "an assignment to a constant is refused before it runs",
-        &["E0105 "],
-    ),
-    (
-        "a module declares each name once, functions too",
+        "a module cannot redeclare a name, even a function",
         &["E0106 "],
     ),
     (
-        "a script is a module, in strict mode",
+        "scripts are modules and run in strict mode",
         &[
             "keyword 'yield' is reserved",
             "value-await-non-module",
@@ -44,15 +41,15 @@ const REASONS: &[Reason] = &[
         ],
     ),
     (
-        "a `/` that could begin a regular expression or a division is refused",
+        "a `/` that could start a regular expression or a division is a compile error",
         &["could be a division"],
     ),
     (
-        "there are no objects around primitives",
+        "there are no wrapper objects for primitives",
         &["built-ins/Object/S15.2.2.1", "built-ins/Object/assign/"],
     ),
     (
-        "functions have no properties and no prototype, and are not frozen",
+        "functions have no properties or prototype and cannot be frozen",
         &[
             "on a function",
             "Object.isFrozen(funObj)",
@@ -63,7 +60,7 @@ const REASONS: &[Reason] = &[
         ],
     ),
     (
-        "there is no `this`, so no `bind`, no constructor of one's own and no receiver of another kind",
+        "there is no `this`, and so no `bind`, user-defined constructors or generic receivers",
         &[
             "`bind`",
             "built-ins/Array/of/",
@@ -73,29 +70,29 @@ const REASONS: &[Reason] = &[
             "errors-absent-on-prototype",
         ],
     ),
-    ("accessors are not there", &["key-invalid.js"]),
+    ("accessors are not supported", &["key-invalid.js"]),
     (
-        "`Date` reads the ISO format only",
+        "`Date` parses only the ISO format",
         &["built-ins/Date/parse/zero.js"],
     ),
     (
-        "a name that begins with a capital letter is an address",
+        "an undeclared capitalized name is an address",
         &[
             "language/literals/numeric/S7.8.3_A4.1",
             "language/expressions/in/S11.8.7_A2.1",
         ],
     ),
     (
-        "a frozen array refuses to be reversed, however short",
+        "a frozen array cannot be reversed, whatever its length",
         &["reverse/array-has-one-entry"],
     ),
     (
-        "a function in the head of a loop sees the variable of the loop",
+        "a closure in a loop head sees the loop variable",
         &["scope-head-lex-open"],
     ),
     ("Annex B is for browsers", &["annexB/"]),
     (
-        "a hole is `undefined`, and is there",
+        "an array hole is an `undefined` element",
         &[
             "copyWithin/coerced-values-start-change-target.js",
             "copyWithin/fill-holes.js",
@@ -131,7 +128,7 @@ const REASONS: &[Reason] = &[
     ),
 ];
 
-/// Why a failure is meant; nothing where it is not.
+/// Returns the reason for an expected failure, or `None` if it is unexpected.
 pub(crate) fn reason(path: &str, why: &str) -> Option<&'static str> {
     let line = format!("{path}: {why}");
     let mut reasons = REASONS.iter();

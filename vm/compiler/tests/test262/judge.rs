@@ -1,6 +1,4 @@
-//! Compiles and runs one test of the suite, and says what became of it.
-//!
-//! Before: `suite`, which read it. After: `main`, which compares with the list of those that pass.
+//! Compiles and runs one test262 test.
 
 use compiler::functions::{Names, compile_module};
 use vm::data::FunctionIndex;
@@ -12,18 +10,18 @@ use vm::{BuildLimits, Data, Limits, Source, codes};
 
 use crate::suite::{Expected, Test};
 
-/// What became of a test.
+/// The outcome of a test.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Verdict {
-    /// As it should be.
+    /// The test behaves as the standard specifies.
     Passed,
-    /// It uses what the language does not have, and is told so when it is compiled; what.
+    /// The test uses an unsupported feature. Contains the compile error.
     Refused(String),
-    /// It does not do what the standard says; how.
+    /// The test deviates from the standard. Contains a description.
     Failed(String),
 }
 
-/// A host with a time and with chance, both always the same.
+/// A host with constant time and randomness.
 struct Fixed;
 
 impl<'p> Host<'p> for Fixed {
@@ -50,7 +48,7 @@ impl Names for NoNames {
     }
 }
 
-/// What the compiler says of a construct, name or built-in that the language does not have.
+/// The error codes for unsupported syntax, names and built-ins.
 const REFUSALS: &[codes::ErrorCode] = &[
     codes::REFUSED,
     codes::UNSUPPORTED_BUILT_IN,
@@ -65,7 +63,7 @@ fn limits() -> Limits {
     }
 }
 
-/// What becomes of a test.
+/// Runs a test and returns its outcome.
 pub(crate) fn judge(test: &Test) -> Verdict {
     let source = Source::new("test.js", test.module.clone());
     let module = match compile_module(&source, &NoNames, &BuildLimits::default()) {
@@ -85,7 +83,7 @@ pub(crate) fn judge(test: &Test) -> Verdict {
         }
     };
     if test.expected == Expected::SyntaxError {
-        return Verdict::Failed("it compiles".to_owned());
+        return Verdict::Failed("expected a syntax error".to_owned());
     }
     let limits = limits();
     let memory = Memory::default();
@@ -96,7 +94,7 @@ pub(crate) fn judge(test: &Test) -> Verdict {
     let result = machine.call(&main, &[]);
     match (result, &test.expected) {
         (Ok(_), Expected::End) => Verdict::Passed,
-        (Ok(_), _) => Verdict::Failed("it throws nothing".to_owned()),
+        (Ok(_), _) => Verdict::Failed("expected an exception".to_owned()),
         (Err(trap), expected) => {
             let error = machine.script_error(trap);
             match expected {

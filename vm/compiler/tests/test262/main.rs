@@ -1,7 +1,7 @@
-//! The runner of the standard's own tests (test262), tried on a small tree in their layout.
+//! Tests the test262 runner on a small sample in the suite's layout.
 //!
-//! The example `test262` of this crate runs a checkout of the suite: it is another project's, and is not here.
-//! `passed.txt` lists the tests that pass there.
+//! The suite itself is not part of this repository. The `test262` example runs a checkout of it, and `passed.txt` lists
+//! the tests that pass.
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
@@ -12,7 +12,7 @@ mod suite;
 use judge::Verdict;
 use list::{format_list, here, parse_list, run};
 
-/// A small tree in the suite's layout: one test for each verdict, and what is no test.
+/// The sample has a test for each verdict, and files that must be skipped.
 #[test]
 fn the_runner_tells_what_passes_from_what_does_not() {
     let verdicts = run(&here().join("sample"), "");
@@ -31,9 +31,12 @@ fn the_runner_tells_what_passes_from_what_does_not() {
             ("built-ins/Array/passes.js", &Verdict::Passed),
             (
                 "language/refused.js",
-                &Verdict::Refused("classes are not part of the language".to_owned())
+                &Verdict::Refused("classes are not supported".to_owned())
             ),
-            ("language/syntax-fails.js", &failed("it compiles")),
+            (
+                "language/syntax-fails.js",
+                &failed("expected a syntax error")
+            ),
             ("language/syntax-passes.js", &Verdict::Passed),
             ("language/throws-passes.js", &Verdict::Passed),
         ]

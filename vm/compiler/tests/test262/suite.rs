@@ -1,11 +1,11 @@
-//! The tests of a checkout of test262: which files they are, what each expects, and the module it becomes here.
+//! Finds the tests in a test262 checkout and converts each to a module.
 //!
-//! Before: `main`, which names the folder. After: `judge`, which compiles and runs one. A test is a script with
-//! front matter (`/*--- … ---*/`); its harness is replaced by `harness.js`, which our language can run.
+//! A test is a script with front matter (`/*--- … ---*/`). The suite's harness is replaced by `harness.js`, which uses
+//! only supported features.
 
 use std::path::{Path, PathBuf};
 
-/// Parts of the suite that are about expressions, statements and built-ins that the language has.
+/// The directories that test supported expressions, statements and built-ins.
 const FOLDERS: &[&str] = &[
     "annexB/built-ins",
     "annexB/language",
@@ -14,8 +14,8 @@ const FOLDERS: &[&str] = &[
     "staging/set-methods",
 ];
 
-/// What the language leaves out as a whole: each test there would be refused, or is about nothing but that. The
-/// generated tests of properties hold the tables of one version of Unicode, which is not that of ours.
+/// Path prefixes of features that are entirely unsupported. The generated property-escape tests are skipped because
+/// they depend on a different Unicode version.
 const LEFT_OUT: &[&str] = &[
     "built-ins/Array/fromAsync",
     "built-ins/ArrayBuffer",
@@ -47,7 +47,7 @@ const LEFT_OUT: &[&str] = &[
     "language/module-code",
 ];
 
-/// The files of the suite's harness that `harness.js` has, beside `assert.js` and `sta.js`.
+/// The harness files that `harness.js` replaces, besides `assert.js` and `sta.js`.
 const HARNESS: &[&str] = &[
     "assertRelativeDateMs.js",
     "compareArray.js",
@@ -58,29 +58,29 @@ const HARNESS: &[&str] = &[
     "regExpUtils.js",
 ];
 
-/// What should become of a test.
+/// The expected outcome of a test.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Expected {
-    /// It runs to its end.
+    /// The test completes normally.
     End,
-    /// It does not compile.
+    /// The test does not compile.
     SyntaxError,
-    /// It throws an error of this name.
+    /// The test throws an error with this name.
     Throws(String),
 }
 
 /// One test.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Test {
-    /// What it expects.
+    /// The expected outcome.
     pub(crate) expected: Expected,
-    /// A module of ours that does the same.
+    /// The test, adapted to a module that the compiler accepts.
     pub(crate) module: String,
 }
 
-/// The files of a checkout that hold tests, by path, with `/` between folders.
+/// Returns the test files of a checkout, with their `/`-separated relative paths.
 pub(crate) fn files(checkout: &Path) -> Vec<(String, PathBuf)> {
-    // The suite's own repository keeps its tests in a folder; copies in engines often have it at the top.
+    // The upstream repository has a `test` directory; copies in engines often omit it.
     let nested = checkout.join("test");
     let root = if nested.is_dir() { &nested } else { checkout };
     let mut found = Vec::new();
@@ -109,14 +109,13 @@ fn collect(root: &Path, folder: &str, found: &mut Vec<(String, PathBuf)>) {
     }
 }
 
-/// Fixtures are parts of other tests; the others are files that a browser engine adds to its copy.
+/// Returns false for fixtures, and for files that browser engines add to their copies.
 fn is_test(name: &str) -> bool {
     let added = ["_FIXTURE.js", "/shell.js", "/browser.js"];
     name.ends_with(".js") && !added.iter().any(|end| name.ends_with(end))
 }
 
-/// The name that a test has in the suite's own repository. A copy in a browser engine calls a test of strict mode
-/// `…-strict.js` and puts the directive before everything else.
+/// Returns a test's upstream name. Browser engines rename strict-mode tests to `…-strict.js` and prepend the directive.
 pub(crate) fn own_name(name: String, text: &str) -> String {
     let front = text.find("/*---").unwrap_or(0);
     let is_renamed = text[..front].lines().any(|line| line == "'use strict';");
@@ -126,14 +125,14 @@ pub(crate) fn own_name(name: String, text: &str) -> String {
     }
 }
 
-/// The front matter, and the text around it.
+/// Returns the front matter of a test.
 fn front_matter(text: &str) -> Option<&str> {
     let start = text.find("/*---")? + 5;
     let length = text[start..].find("---*/")?;
     Some(&text[start..start + length])
 }
 
-/// The names of a list such as `flags: [onlyStrict, async]`, in one line or with a dash each.
+/// Parses a list such as `flags: [onlyStrict, async]`, in inline or block style.
 fn list<'t>(front: &'t str, key: &str) -> Vec<&'t str> {
     let mut lines = front.lines().skip_while(|line| !line.starts_with(key));
     let Some(first) = lines.next() else {
@@ -150,7 +149,7 @@ fn list<'t>(front: &'t str, key: &str) -> Vec<&'t str> {
         .collect()
 }
 
-/// The value of a line of the block `negative:`.
+/// Returns the value of a key in the `negative:` block.
 fn negative<'t>(front: &'t str, key: &str) -> Option<&'t str> {
     let block = &front[front.find("negative:")?..];
     let mut lines = block
@@ -162,8 +161,8 @@ fn negative<'t>(front: &'t str, key: &str) -> Option<&'t str> {
         .map(str::trim)
 }
 
-/// A test, or none where it is about another mode (not strict, a module, asynchronous), or needs a part of the
-/// harness that our language cannot have (such as one that looks at property descriptors).
+/// Parses a test. Returns `None` if it needs another mode (sloppy, module or async) or an unsupported harness file,
+/// such as one that inspects property descriptors.
 pub(crate) fn read(text: &str) -> Option<Test> {
     let front = front_matter(text)?;
     let flags = list(front, "flags");
@@ -194,7 +193,7 @@ pub(crate) fn read(text: &str) -> Option<Test> {
     Some(Test { expected, module })
 }
 
-/// The text with the calls of the harness as ours takes them.
+/// Rewrites the test's harness calls to the forms in `harness.js`.
 fn adapt(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
@@ -204,7 +203,7 @@ fn adapt(text: &str) -> String {
         out.push_str("assert_");
         rest = &call["assert.".len()..];
         if let Some(arguments) = rest.strip_prefix("throws(") {
-            // The constructor becomes its name.
+            // Pass the constructor's name as a string.
             let arguments = arguments.trim_start();
             let end = arguments.find(|unit: char| !unit.is_alphanumeric());
             let (name, behind) = arguments.split_at(end.unwrap_or(0));
@@ -213,7 +212,7 @@ fn adapt(text: &str) -> String {
         }
     }
     out.push_str(rest);
-    // Arrays have no named properties here: what an expected match has besides its items is kept in variables.
+    // Arrays have no named properties, so store the `index` and `input` of an expected match in variables.
     for name in ["index", "input"] {
         let (property, variable) = (format!("__expected.{name}"), format!("__expected_{name}"));
         out = out.replace(&format!("{property} = "), &format!("var {variable} = "));

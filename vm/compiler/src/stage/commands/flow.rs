@@ -64,7 +64,10 @@ pub(super) fn for_each<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'
             "use `forEach(readState(handle, value => value.items), item => …)`",
         ));
     }
-    let body = arguments.required(1, "a command, or a function that takes the item and returns one")?;
+    let body = arguments.required(
+        1,
+        "a command, or a function that takes the item and returns one",
+    )?;
     let length = match &body {
         Value::Closure(id) => {
             let function = arguments.machine.heap.closure(*id).function();
@@ -111,8 +114,7 @@ fn at_once<'p>(
                 read.at_most = number as u32;
             }
             _ => {
-                let refused =
-                    arguments.bad_option(&option, "an integer from 1 to 1000", &value);
+                let refused = arguments.bad_option(&option, "an integer from 1 to 1000", &value);
                 arguments.go_on(Err(refused))?;
             }
         }
@@ -207,7 +209,9 @@ fn end_value<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Recipe, Trap> {
         let name = arguments.name;
         return Err(arguments.refuse_with(
             format!("`{name}` expects a value, got a function"),
-            format!("to compute the value at run time, use `{name}(readState(handle, value => …))`"),
+            format!(
+                "to compute the value at run time, use `{name}(readState(handle, value => …))`"
+            ),
         ));
     }
     Ok(recipe)

@@ -84,9 +84,9 @@ fn schedule<'p>(
     arguments: &Arguments<'_, '_, '_, 'p>,
     value: &Value<'p>,
 ) -> Result<Schedule, Trap> {
-    const EXPECTED: &str = "a cron expression such as \"0 6 * * *\" or \"TZ=Europe/Berlin 0 6 * * *\"";
-    let hint =
-        "use English time zone names such as `Europe/Zurich`, and plain spaces and `-` in the fields";
+    const EXPECTED: &str =
+        "a cron expression such as \"0 6 * * *\" or \"TZ=Europe/Berlin 0 6 * * *\"";
+    let hint = "use English time zone names such as `Europe/Zurich`, and plain spaces and `-` in the fields";
     require_ascii(arguments, "schedule", value, hint)?;
     let Some(text) = text(value) else {
         return Err(arguments.bad_option("schedule", EXPECTED, value));

@@ -37,8 +37,7 @@ pub(super) fn limit<'p>(
     }
     let has = |wanted: &str| rule.iter().any(|(option, _)| option == wanted);
     if has("starts") != has("every") || !(has("runs") || has("starts")) {
-        let what =
-            "`limit` requires `runs`, or both `starts` and `every`";
+        let what = "`limit` requires `runs`, or both `starts` and `every`";
         let hint = "for example `limit: { runs: 5 }`, or `limit: { starts: 100, every: '1m' }`";
         return Err(arguments.refuse_option("limit", what, Some(hint.to_owned())));
     }

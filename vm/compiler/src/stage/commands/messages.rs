@@ -73,8 +73,7 @@ pub(super) fn target<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Recipe, T
 }
 
 pub(super) fn wait_for<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {
-    let predicate =
-        arguments.function(0, "a predicate function that tests a message")?;
+    let predicate = arguments.function(0, "a predicate function that tests a message")?;
     let mut timing = Timing::default();
     let (then, options) = continuation_and_options(arguments, 1)?;
     if let Some(options) = options {
@@ -99,8 +98,7 @@ pub(super) fn wait_for<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'
 }
 
 pub(super) fn when<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {
-    let predicate =
-        arguments.function(0, "a predicate function that tests a message")?;
+    let predicate = arguments.function(0, "a predicate function that tests a message")?;
     let matched = arguments.required(1, "a command to run if the message matches")?;
     let otherwise = arguments.optional(2);
     Ok(arguments.stage.tables.borrow_mut().command(

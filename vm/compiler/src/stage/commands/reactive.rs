@@ -160,8 +160,7 @@ fn of<'p>(arguments: Arg<'_, '_, '_, '_, 'p>, example: &str) -> Result<Value<'p>
 
 pub(super) fn wait_for_value<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {
     let source = source(arguments)?;
-    let predicate =
-        arguments.function(1, "a predicate function that tests a value")?;
+    let predicate = arguments.function(1, "a predicate function that tests a value")?;
     let (then, options) = continuation_and_options(arguments, 2)?;
     let timing = match options {
         Some(options) => timing::read(arguments, &options, &["timeout", "otherwise"])?,

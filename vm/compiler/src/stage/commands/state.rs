@@ -146,11 +146,7 @@ pub(super) fn read_state<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value
         return Err(not_a_ref(arguments, &source));
     }
     let source = arguments.operand(&source)?;
-    let selector = run_function(
-        arguments,
-        1,
-        "a selector function",
-    )?;
+    let selector = run_function(arguments, 1, "a selector function")?;
     Ok(arguments
         .stage
         .tables
@@ -181,11 +177,7 @@ pub(super) fn compute_state<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Va
             "call the function directly from the combiner",
         ));
     }
-    let combiner = run_function(
-        arguments,
-        1,
-        "a combiner function",
-    )?;
+    let combiner = run_function(arguments, 1, "a combiner function")?;
     Ok(arguments
         .stage
         .tables

@@ -186,10 +186,7 @@ pub(super) fn message_handle<'p>(arguments: &Arguments<'_, '_, '_, 'p>) -> Resul
     drop(tables);
     let got = arguments.describe(&handle);
     Err(arguments.refuse_with(
-        format!(
-            "`{}` expects a message handle, got {got}",
-            arguments.name
-        ),
+        format!("`{}` expects a message handle, got {got}", arguments.name),
         "use the handle from `waitFor(predicate, message => …)`",
     ))
 }

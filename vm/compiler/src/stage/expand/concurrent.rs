@@ -22,9 +22,7 @@ impl<'p> Expander<'_, '_, 'p> {
         if race && elements.is_empty() {
             let message = "a `race` without branches would never finish";
             let diagnostic = Diagnostic::error(codes::BAD_ARGUMENT, span, message);
-            return Err(Box::new(
-                diagnostic.with_hint("pass at least one command"),
-            ));
+            return Err(Box::new(diagnostic.with_hint("pass at least one command")));
         }
         let branches = elements
             .iter()

@@ -44,9 +44,9 @@ impl<'p> Expander<'_, '_, 'p> {
         if self.operand_depth > OPERAND_DEPTH {
             let message = format!("more than {OPERAND_DEPTH} levels of nested refs and literals");
             let diagnostic = Diagnostic::error(codes::LIMIT_COMMANDS, span, message);
-            return Err(Box::new(
-                diagnostic.with_hint("compute the value in one function, directly from the handles"),
-            ));
+            return Err(Box::new(diagnostic.with_hint(
+                "compute the value in one function, directly from the handles",
+            )));
         }
         let charged = self
             .machine

@@ -61,8 +61,7 @@ impl<'p> Expander<'_, '_, 'p> {
         let updater = self.operand(updater, span)?;
         let message = if two_steps {
             let Some((closest, wait)) = self.messages.last().copied() else {
-                let message =
-                    "a curried updater needs a message, but no message is in scope here";
+                let message = "a curried updater needs a message, but no message is in scope here";
                 let diagnostic = Diagnostic::error(codes::BAD_ARGUMENT, span, message);
                 return Err(Box::new(
                     diagnostic.with_hint("use `state => next`, or wait for a message first"),
@@ -82,7 +81,8 @@ impl<'p> Expander<'_, '_, 'p> {
     }
 
     fn lint_two_steps(&self, span: Span, wait: Span) {
-        let message = "this curried updater implicitly receives the most recent message, and then the state";
+        let message =
+            "this curried updater implicitly receives the most recent message, and then the state";
         let lint = Diagnostic::lint(codes::UPDATER_SHORTHAND, span, message)
             .with_hint("name the message: `modifyState(handle, computeState([message], message => state => …))`")
             .with_repair(Repair::Message(wait));

@@ -1,4 +1,4 @@
-//! Table tests of dates, maps and sets. The expected values are those of another engine.
+//! Table tests of dates, maps and sets. Expected values come from another JavaScript engine.
 
 use crate::test_support::check;
 

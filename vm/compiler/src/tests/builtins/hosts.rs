@@ -1,4 +1,4 @@
-//! Built-ins over frozen data, and those that ask the host: time, chance, `console.log`.
+//! Tests of built-ins on frozen data, and of those that call the host: time, randomness and `console.log`.
 
 use std::cell::{Cell, RefCell};
 
@@ -10,7 +10,7 @@ use vm::machine::host::Host;
 
 use crate::test_support::{compile, show};
 
-/// A host with a time, chance that counts up, and a memory for what is printed.
+/// A host with a fixed time, a counter for randomness, and a buffer for log lines.
 #[derive(Default)]
 struct TestHost {
     chance: Cell<u64>,
@@ -33,7 +33,7 @@ impl<'p> Host<'p> for TestHost {
     }
 }
 
-/// Calls a function expression with a frozen argument and shows the result, or the error.
+/// Calls a function with a frozen argument and formats the result or error.
 fn applied(function: &str, argument: Data, host: &TestHost) -> String {
     let module = compile(&format!("export default ({function});")).unwrap();
     let limits = Limits::default();
@@ -222,7 +222,7 @@ fn paths_end_at_values_of_every_kind() {
     assert!(found.contains("reading 'y'"), "{found}");
 }
 
-/// A copy of a large frozen object shares its structure; what a script sees is as if it did not.
+/// A copy of a large frozen object shares its structure. Scripts must not be able to observe this.
 #[test]
 fn copies_of_large_objects_are_like_others() {
     let pairs: Vec<String> = (0..300).map(|at| format!(r#""p{at}":{at}"#)).collect();
@@ -247,7 +247,7 @@ fn copies_of_large_objects_are_like_others() {
         "s => { const t = { ...s, toString: () => 'text' }; return t + '' }",
         "s => { const t = { ...s }; t['p' + 1] += 5; t.new ??= 3; return t }",
     ] {
-        // What `JSON.parse` makes is an object like any other.
+        // `JSON.parse` creates an ordinary object without sharing.
         let flat = format!("s => ({function})(JSON.parse(JSON.stringify(s)))");
         let expected = applied(&flat, large.clone(), &host);
         assert_eq!(
@@ -297,7 +297,7 @@ fn what_is_kept_of_a_large_object_is_exact() {
     }
 }
 
-/// Large maps and sets have an index when they are frozen; what a script sees is as if they had none.
+/// Large frozen maps and sets have an index. Scripts must not be able to observe this.
 #[test]
 fn copies_of_large_maps_are_like_others() {
     let key = |at: usize| match at % 4 {
@@ -334,7 +334,7 @@ fn copies_of_large_maps_are_like_others() {
     }
 }
 
-/// What was frozen with an index is found by it, and what is added to a copy as well.
+/// After a copy is modified and frozen, its index covers both old and new keys.
 #[test]
 fn frozen_maps_take_their_index_over() {
     use vm::machine::freeze::Purpose;
@@ -369,7 +369,7 @@ fn frozen_maps_take_their_index_over() {
             assert_eq!(made(&look, map).to_json(), expected);
         }
     }
-    // A key of the heap is another one once it is frozen.
+    // An object key changes its identity when it is frozen.
     let map = made(
         "n => new Map(Array.from({ length: n }, (_, i) => [[i], i]))",
         Data::from(20.0),
@@ -378,7 +378,7 @@ fn frozen_maps_take_their_index_over() {
     assert_eq!(made("([m, key]) => m.get(key)", pair), Data::from(7.0));
 }
 
-/// Data is written as JSON at once; that it counts as much as any other value does is what keeps limits alike.
+/// Frozen data has a fast path to JSON. It must be metered like the general path, so that limits are the same.
 #[test]
 fn json_of_frozen_data_is_that_of_a_copy_and_counts_as_much() {
     let text = r#"{"a":[1,-2.5,null,true,[],{}],"b":{"c":"say \"hi\"\n\u0001","12":"x","3":[{"d":{}}]},
@@ -432,7 +432,7 @@ fn show_data(data: &Data) -> String {
     )
 }
 
-/// Objects, arrays and texts of a text that is no JSON do not stay.
+/// A failed `JSON.parse` frees the values that it has already created.
 #[test]
 fn what_is_no_json_leaves_nothing_behind() {
     let source = "export default () => { for (const text of ['[[],{}', '[{\"a\":[1,2]}', '{\"a\":[]x']) try { JSON.parse(text) } catch {} return [] }";
@@ -446,6 +446,6 @@ fn what_is_no_json_leaves_nothing_behind() {
     let (objects, arrays) = machine.heap.mark();
     machine.call(&function, &[]).unwrap();
     let after = machine.heap.mark();
-    // The three errors; the list of texts and the result.
+    // Three errors, the array of inputs and the result.
     assert_eq!(after, (objects + 3, arrays + 2));
 }

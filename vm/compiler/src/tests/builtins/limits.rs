@@ -1,10 +1,10 @@
-//! What built-ins do with frozen values, inconsistent comparators and the limits of a turn.
+//! Tests of built-ins with turn limits, inconsistent comparators and invalid receivers.
 
 use vm::limits::Limits;
 
 use crate::test_support::{check, compile, evaluate, run};
 
-/// Shows what an expression gives within limits; an error shows its code.
+/// Evaluates an expression under `limits` and returns its value or error code.
 fn within(text: &str, limits: &Limits) -> String {
     let module = compile(&format!("export default ({text});")).unwrap();
     match run(&module, limits) {
@@ -13,7 +13,7 @@ fn within(text: &str, limits: &Limits) -> String {
     }
 }
 
-/// Expressions that would run or grow without end, and the limit that ends them.
+/// Expressions that run or grow without bound, with the code of the limit that stops each.
 const ENDLESS: &[(&str, &str)] = &[
     ("'a'.repeat(2 ** 40)", "E0402"),
     ("'ab'.padEnd(2 ** 50)", "E0402"),

@@ -1,4 +1,4 @@
-//! Tests of the built-ins: one table of expressions for each family, and what the tables cannot say.
+//! Tests of the JavaScript built-ins, mostly as tables of expressions and expected values.
 
 mod arrays;
 mod dates;

@@ -1,4 +1,4 @@
-//! Table tests of numbers and `Math`. The expected values are those of another engine.
+//! Table tests of numbers and `Math`. Expected values come from another JavaScript engine.
 
 use crate::test_support::check;
 

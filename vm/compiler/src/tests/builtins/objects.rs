@@ -1,4 +1,4 @@
-//! Table tests of objects, errors, JSON and `structuredClone`. The expected values are those of another engine.
+//! Table tests of objects, errors, JSON and `structuredClone`. Expected values come from another JavaScript engine.
 
 use crate::test_support::check;
 

@@ -1,5 +1,5 @@
-//! Table tests of regular expressions and the text methods that take them. The expected values are
-//! those of another engine.
+//! Table tests of regular expressions and the string methods that accept them. Expected values come from another
+//! JavaScript engine.
 
 use crate::test_support::check;
 
@@ -34,7 +34,7 @@ const MATCHING: &[(&str, &str)] = &[
     ("/(?:)/.exec('x')", r#"[""]"#),
     ("/a{,2}/.test('a{,2}') && /a{2/.test('a{2') && /]/.test(']')", "true"),
     ("/\\8/.test('8') && /\\07/.test('\\x07')", "true"),
-    // Without regard to case.
+    // Case-insensitive matching.
     ("/ABC/i.test('xaBcx') && /[a-z]/i.test('K') && !/[^a-z]/i.test('K')", "true"),
     ("/\\u212a/i.test('k') + ' ' + /\\u212a/iu.test('k')", r#""false true""#),
     ("/\\w/i.test('\\u017f') + ' ' + /\\w/iu.test('\\u017f')", r#""false true""#),
@@ -68,7 +68,7 @@ const MATCHING: &[(&str, &str)] = &[
     ("/(?<=a(?=([^a]{2})d)\\w{3})\\w\\1/.exec('abcdbcdbc')", "null"),
     ("/(?<=([abc]+)).\\1/.exec('abcdbc')", "null"),
     ("/(?<=^(\\w+))def/.exec('abcdefdef')", r#"["def","abc"]"#),
-    // Names.
+    // Named groups.
     ("/(?<y>\\d{4})-(?<m>\\d\\d)/.exec('on 2026-11').groups", r#"{"y":"2026","m":"11"}"#),
     ("/(?<a>.)\\k<a>/.test('xx') && /\\k<a>/.test('k<a>')", "true"),
     ("/(?:(?<a>x)|(?<a>y))\\k<a>/.exec('yy').groups", r#"{"a":"y"}"#),
@@ -77,7 +77,7 @@ const MATCHING: &[(&str, &str)] = &[
     // The flag d.
     ("/a(b)?(c)/d.exec('xac').indices", "[[1,3],undefined,[2,3]]"),
     ("/(?<n>b)/d.exec('ab').indices.groups", r#"{"n":[1,2]}"#),
-    // Changed flags inside.
+    // Inline modifiers.
     ("/a(?i:b)c/.test('aBc') + ' ' + /a(?i:b)c/.test('aBC') + ' ' + /(?-i:a)b/i.test('aB')", r#""true false true""#),
 ];
 
@@ -162,7 +162,7 @@ fn text_methods_take_expressions() {
     check(TEXTS);
 }
 
-/// Built-ins inside one another and the parser of patterns share the node's stack.
+/// Nested built-in calls and the pattern parser share the native stack.
 #[test]
 fn the_deepest_pattern_compiles_inside_the_deepest_built_ins() {
     check(&[(

@@ -1,4 +1,4 @@
-//! Table tests of texts, URIs and functions. The expected values are those of another engine.
+//! Table tests of strings, URI functions and function methods. Expected values come from another JavaScript engine.
 
 use crate::test_support::check;
 

@@ -1,5 +1,5 @@
 /*---
-description: about another mode
+description: requires sloppy mode
 flags: [noStrict]
 ---*/
 x = 1;

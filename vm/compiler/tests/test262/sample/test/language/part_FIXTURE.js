@@ -1,4 +1,4 @@
 /*---
-description: no test of its own
+description: a fixture, not a test
 ---*/
 throw 1;

@@ -1,4 +1,4 @@
 /*---
-description: uses what the language refuses
+description: uses unsupported syntax
 ---*/
 class A {}

@@ -1,5 +1,5 @@
 /*---
-description: says that it does not compile, but does
+description: expects a syntax error but compiles
 negative:
   phase: parse
   type: SyntaxError

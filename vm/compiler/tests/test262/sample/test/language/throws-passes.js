@@ -1,5 +1,5 @@
 /*---
-description: throws what it says
+description: throws the expected error
 negative:
   phase: runtime
   type: RangeError

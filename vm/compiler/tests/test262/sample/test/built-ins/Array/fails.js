@@ -1,4 +1,4 @@
 /*---
-description: an assertion that does not hold
+description: a failing assertion
 ---*/
 assert.sameValue([1, 2].length, 3, "length");

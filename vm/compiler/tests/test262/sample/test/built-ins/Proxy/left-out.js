@@ -1,4 +1,4 @@
 /*---
-description: about what the language does not have
+description: tests an excluded feature
 ---*/
 new Proxy({}, {});
