@@ -1,5 +1,4 @@
-//! The command line: every command, its flags and what `--help` says of them. Parsed in `main`, carried
-//! out in `commands`, one file for each.
+//! Defines the commands, flags and help texts of the command line.
 
 mod backup;
 mod calls;
@@ -47,65 +46,66 @@ pub use cluster::{
 /// A distributed runtime for scripted workers.
 #[derive(Debug, Parser)]
 #[command(name = "troupe", version, about, long_about = None, max_term_width = 100)]
-#[command(after_help = "Try `troupe demo` first, then `troupe dev examples/*/*.js`.")]
+#[command(
+    after_help = "To get started, run `troupe demo`, or create a project with `troupe new NAME`."
+)]
 pub struct Arguments {
-    /// What to do.
+    /// The command to run.
     #[command(subcommand)]
     pub command: Command,
 }
 
-/// What `troupe restart --help` says below the options.
 const RESTART_HELP: &str = "\
-Use it to give a mended script to an instance that runs on in the old one, or after its run has failed, or was killed or \
+Use this to apply a fixed script to an instance that still runs the old one, or whose run failed, was killed or was \
 cancelled:
 
   troupe deploy purse.js
   troupe restart Purse/ann
 
-The new run begins at the top of the script. It has the config, the mailbox and the state of the last run: each \
-`withState` that opens before the first wait keeps its value. What the last run was waiting for is given up, and what \
-it had sent stands. A worker that sends before its first wait sends again.";
+The new run starts at the top of the script with the config, mailbox and state of the previous run: each `withState` \
+that is entered before the first wait keeps its value. Pending waits are abandoned. Messages that were already sent \
+are not undone, and messages that the script sends before its first wait are sent again.";
 
-const KILL_HELP: &str = "\
-The next message begins a new run with a new state. `troupe restart` begins one with the state that the instance has now.";
+const KILL_HELP: &str = "The next message starts a new run with empty state. To start a new run with the current \
+                         state, use `troupe restart`.";
 
-/// The commands.
+/// The subcommands of `troupe`.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Run one node for development: no bus, data under .troupe/, redeploys files that change
+    /// Run a single development node that redeploys scripts when they change
     Dev(DevArguments),
-    /// Show a three-node cluster at work: traffic, a node lost, nothing lost, everything checked
+    /// Run a three-node cluster under load, crash a node, and verify the results
     Demo(DemoArguments),
-    /// Make a folder with a worker, its test and types for editors
+    /// Create a project with a worker, a test and type declarations
     New(NewArguments),
-    /// Run a node of a cluster
+    /// Run a cluster node
     Node(NodeArguments),
-    /// Compile scripts; print errors and lints
+    /// Compile scripts and report errors and lints
     Check(CheckArguments),
-    /// Run one instance here, on a virtual clock
+    /// Run one instance locally on a virtual clock
     Run(RunArguments),
-    /// Run tests of workers: *.test.js and *.test.ts
+    /// Run worker tests (*.test.js and *.test.ts)
     Test(TestArguments),
-    /// Install scripts in the cluster
+    /// Deploy scripts to the cluster
     Deploy(DeployArguments),
-    /// Take a name away: what runs goes on, messages to the name wait
+    /// Remove a deployed worker; running instances continue and messages to its name queue
     Undeploy(UndeployArguments),
-    /// Give a worker's name back to the program that served it before, with its running instances
+    /// Revert a worker and its running instances to the previously deployed program
     Rollback(RollbackArguments),
-    /// Show the services on the bus that scripts name, and who listens there
+    /// List the bus services that scripts use, and whether they have subscribers
     Services(ServicesArguments),
-    /// Show when the clock starts workers; pause that, start runs now or for times that are past
+    /// List, pause, resume, trigger or backfill schedules
     Schedules(SchedulesArguments),
     /// Start a run
     Start(StartArguments),
     /// Send a message
     Send(SendArguments),
-    /// Send a message, wait for the worker's reply or result, print it
+    /// Send a message and print the worker's reply or result
     Call(CallArguments),
-    /// End an instance, or all instances of a worker
+    /// Terminate an instance, or all instances of a worker, without compensation
     #[command(after_help = KILL_HELP)]
     Kill(TargetArguments),
-    /// End an instance after its sagas have undone what they did
+    /// Cancel an instance, undoing the completed steps of its sagas first
     #[command(after_help = KILL_HELP)]
     Cancel(CancelArguments),
     /// Pause an instance, or all instances of a worker; messages queue until `resume`
@@ -115,88 +115,88 @@ pub enum Command {
     /// Limit the instances, turns per second and stored bytes of a namespace
     #[command(subcommand)]
     Quota(QuotaCommand),
-    /// Start a new run of an instance in the deployed script, with its state
+    /// Restart an instance on the deployed script, keeping its state
     #[command(after_help = RESTART_HELP)]
     Restart(InstanceArguments),
-    /// Retry, answer or fail an open call of a service; `get` shows the open calls
+    /// Retry, answer or fail a pending service call; `get` lists pending calls
     #[command(subcommand)]
     Calls(CallsCommand),
-    /// List instances, or with --deployed the workers that serve names
+    /// List instances or deployed workers
     List(ListArguments),
-    /// Show one instance: status and state
+    /// Show the status and state of an instance
     Get(GetArguments),
-    /// Print what a run completed with
+    /// Print the result of a completed run
     Result(ResultArguments),
-    /// Print what an instance wrote with console.log, and its errors
+    /// Print the console output and errors of an instance
     Logs(LogsArguments),
-    /// Show what an instance received and did, step by step
+    /// Show the history of an instance, step by step
     History(PageArguments),
-    /// Show what a root instance put out
+    /// Print the messages that a root instance sent to its outbox
     Outbox(OutboxArguments),
-    /// Show what an instance was in the past: its state after each step, or at one moment
+    /// Show past states of an instance, after each step or at a point in time
     #[command(after_help = past::REPLAY_HELP)]
     Replay(ReplayArguments),
-    /// Run the history of instances again, and say where it does not give what was recorded
+    /// Replay histories and report any step that differs from the record
     Verify(VerifyArguments),
-    /// Go through what an instance did, forwards and backwards, into its turns and to their causes
+    /// Step forwards and backwards through the history of an instance
     #[command(after_help = past::DEBUG_HELP)]
     Debug(DebugArguments),
-    /// See what would have become of an instance with another message, answer or input, in a sandbox
+    /// Continue an instance from a past step in a sandbox, with different inputs
     #[command(after_help = past::FORK_HELP)]
     Fork(ForkArguments),
-    /// Find instances by their state, count them by a value, or rank them
+    /// Filter, group or rank instances by their state
     #[command(after_help = past::QUERY_HELP)]
     Query(QueryArguments),
-    /// Make a test of what instances were given: it passes as long as the scripts do the same
+    /// Generate a regression test from the history of instances
     #[command(after_help = past::RECORD_HELP)]
     Record(RecordArguments),
-    /// Follow what a reactive function comes to
+    /// Print the value of a reactive function each time it changes
     Watch(WatchArguments),
-    /// Show the causal tree of a message: who sent what to whom, when, on which node
+    /// Show the tree of messages that follow from one request
     Trace(TraceArguments),
-    /// Look at messages that could not be handed over, send them again or discard them
+    /// Inspect, retry or discard messages that could not be delivered or processed
     #[command(subcommand, name = "dead-letters")]
     DeadLetters(DeadLettersCommand),
-    /// Look at the cluster, move what nodes lead and hold, drain and remove nodes
+    /// Inspect and manage nodes and shards
     #[command(subcommand)]
     Cluster(ClusterCommand),
-    /// Make the folder of secrets that closes a cluster, and tokens of clients
+    /// Create the secrets directory of a cluster, client tokens and bus keys
     #[command(subcommand)]
     Secrets(SecretsCommand),
-    /// Show who the cluster takes this client for, and what it may do
+    /// Show the identity and permissions of this client
     Whoami(ClientArguments),
-    /// Back up the whole cluster at one consistent moment, while it works
+    /// Create a consistent backup of a running cluster
     Backup(BackupArguments),
-    /// Make a new cluster of one node from a backup
+    /// Restore a backup into a new single-node cluster
     Restore(RestoreArguments),
-    /// Check what a node needs here: disk, clock, bus, address, and the cluster where it runs
+    /// Diagnose problems with this machine, the node's settings and the cluster
     Doctor(DoctorArguments),
-    /// Measure: adds, hops, workflows, timers, failover, overload; waits, flushes and CPU of each
+    /// Benchmark throughput, latency, failover and resource usage
     Bench(BenchArguments),
-    /// Print the types of the language, for editors: troupe types > troupe.d.ts
+    /// Print TypeScript declarations of the script API: troupe types > troupe.d.ts
     Types {
-        /// Those of tests instead, which stand beside them: troupe-testing.d.ts
+        /// Print the declarations of the test API instead (troupe-testing.d.ts)
         #[arg(long)]
         testing: bool,
     },
-    /// Print a script that completes commands in a shell
+    /// Print a shell completion script
     Completions {
-        /// The shell
+        /// Shell to generate completions for
         shell: clap_complete::Shell,
     },
-    /// Write the pages of the manual into a folder, for packages
+    /// Write man pages to a directory
     #[command(hide = true, name = "man-pages")]
     ManPages {
-        /// The folder
+        /// Output directory
         #[arg(value_name = "DIR", value_hint = ValueHint::DirPath)]
         folder: PathBuf,
     },
 }
 
-/// How to reach a cluster and how to print what it says.
+/// Connection and output options shared by the commands that call a cluster.
 #[derive(Debug, Args)]
 pub struct ClientArguments {
-    /// Any node of the cluster
+    /// URL of any node in the cluster
     #[arg(
         long,
         env = "TROUPE_URL",
@@ -206,10 +206,10 @@ pub struct ClientArguments {
         global = true
     )]
     pub url: String,
-    /// How to print results
+    /// Output format
     #[arg(long, short, value_enum, default_value_t = Output::Table, global = true)]
     pub output: Output,
-    /// The namespace
+    /// Namespace to operate in
     #[arg(
         long,
         env = "TROUPE_NAMESPACE",
@@ -217,22 +217,24 @@ pub struct ClientArguments {
         global = true
     )]
     pub namespace: String,
-    /// With https: the certificates of the authority that signed the node's, in PEM [default: those of this machine]
+    /// PEM file with the CA certificates to trust for HTTPS [default: the system's certificates]
     #[arg(long, env = "TROUPE_AUTHORITY", value_name = "FILE", value_hint = ValueHint::FilePath, value_parser = Authority::read, global = true)]
     pub authority: Option<Authority>,
 }
 
 fn label(text: &str) -> Result<(String, String), String> {
     let named = text.split_once('=').filter(|(name, _)| !name.is_empty());
-    let (name, value) = named.ok_or("a label has a name and a value: status=paid")?;
+    let (name, value) = named.ok_or("expected LABEL=VALUE, such as `status=paid`")?;
     Ok((name.to_owned(), value.to_owned()))
 }
 
-/// The address of a node as people type and paste it; `HOST:PORT` is meant as it is.
+/// Parses the URL of a node. A bare `HOST:PORT` gets the scheme `http`.
 pub(crate) fn url(text: &str) -> Result<String, String> {
     let text = text.trim();
     if text.is_empty() {
-        return Err("it is empty: give --url a value, or set or unset TROUPE_URL".to_owned());
+        return Err(
+            "the URL is empty; pass a value to --url, or set or unset TROUPE_URL".to_owned(),
+        );
     }
     if let Some(stray) = text
         .chars()
@@ -246,39 +248,39 @@ pub(crate) fn url(text: &str) -> Result<String, String> {
             Ok(format!("https://{rest}"))
         }
         Some((other, _)) => Err(format!(
-            "nodes speak http and https, not {other}: write http://127.0.0.1:7070"
+            "unsupported scheme `{other}`; expected http or https, as in http://127.0.0.1:7070"
         )),
         None => Ok(format!("http://{text}")),
     }
 }
 
-/// A path, also where the shell left a `~` in it, as behind `--data=`.
+/// Parses a path and expands a leading `~`, which the shell leaves alone in `--data=~/x`.
 fn path() -> impl TypedValueParser<Value = PathBuf> {
     PathBufValueParser::new().try_map(|path| in_home(&path))
 }
 
-/// How results are printed.
+/// The output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Output {
-    /// For people
+    /// Human-readable text
     Table,
-    /// For programs
+    /// Machine-readable JSON
     Json,
 }
 
 /// `troupe dev`
 #[derive(Debug, Args)]
 pub struct DevArguments {
-    /// Scripts to deploy, now and whenever they change
+    /// Scripts to deploy at startup and whenever they change
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub files: Vec<PathBuf>,
-    /// Reach the services on this bus: nats://HOST:PORT
+    /// NATS server through which to call services: nats://HOST:PORT
     #[arg(long, default_value = "embedded", value_name = "URL")]
     pub bus: String,
-    /// With --bus: the cluster whose services these are. None of its nodes may run there
+    /// With --bus, the cluster whose services to use; none of its nodes may be running on that bus
     #[arg(long, default_value = "dev", value_name = "NAME")]
     pub cluster: String,
-    /// Where to serve HTTP
+    /// Address to listen on for HTTP
     #[arg(
         long,
         env = "TROUPE_HTTP",
@@ -286,10 +288,10 @@ pub struct DevArguments {
         value_name = "ADDR"
     )]
     pub http: String,
-    /// Serve more than this machine: whoever reaches the node may do everything
+    /// Allow access from other machines without authentication; every client gets full permissions
     #[arg(long, env = "TROUPE_OPEN")]
     pub open: bool,
-    /// Where to keep data
+    /// Data directory
     #[arg(long, env = "TROUPE_DATA", default_value = ".troupe", value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub data: PathBuf,
     /// Hosts that workers may send HTTP requests to, such as api.example.com or *.example.com:8443
@@ -301,7 +303,7 @@ pub struct DevArguments {
         default_value = "*"
     )]
     pub http_allow: Vec<String>,
-    /// Where servers outside reach this node, to post answers to `webhook` requests: the address of a tunnel, say
+    /// External base URL for `webhook` callbacks, such as the address of a tunnel
     #[arg(long, env = "TROUPE_PUBLIC_URL", value_name = "URL", value_hint = ValueHint::Url)]
     pub public_url: Option<String>,
     /// Send traces to this OTLP endpoint (gRPC), such as http://127.0.0.1:4317
@@ -309,45 +311,44 @@ pub struct DevArguments {
     pub otlp: Option<String>,
 }
 
-/// `troupe node`: each setting is a flag, an environment variable and a key of the file. A flag wins
-/// over the environment, the environment over the file.
+/// `troupe node`. Flags override environment variables, which override the configuration file.
 #[derive(Debug, Default, Args)]
 pub struct NodeArguments {
     /// Read settings from this TOML file
     #[arg(long, value_name = "FILE", env = "TROUPE_CONFIG", value_hint = ValueHint::FilePath)]
     pub config: Option<PathBuf>,
-    /// The cluster's name; nodes with the same name on the same bus find each other
+    /// Cluster name; nodes with the same name on the same bus form a cluster
     #[arg(long, env = "TROUPE_CLUSTER", value_name = "NAME")]
     pub cluster: Option<String>,
-    /// This node's name, for people [default: the host's name]
+    /// Display name of this node [default: the host name]
     #[arg(long, env = "TROUPE_NAME", value_name = "NAME")]
     pub name: Option<String>,
-    /// The bus: nats://HOST:PORT, or `embedded` for a single node
+    /// Message bus: nats://HOST:PORT, or `embedded` for a single node
     #[arg(long, env = "TROUPE_BUS", value_name = "URL")]
     pub bus: Option<String>,
-    /// Take direct connections of other nodes here: faster than the bus, and there while it is down
+    /// Address to listen on for direct connections between nodes, which are faster than the bus and survive its outages
     #[arg(long, env = "TROUPE_DIRECT", value_name = "ADDR")]
     pub direct: Option<String>,
-    /// What other nodes connect to, HOST or HOST:PORT [default: the address of --direct, or --name where that
-    /// is every address]
+    /// HOST or HOST:PORT that other nodes connect to [default: the --direct address, or --name if that is a wildcard
+    /// address]
     #[arg(long, env = "TROUPE_DIRECT_ADVERTISE", value_name = "ADDR")]
     pub direct_advertise: Option<String>,
-    /// This node's certificate for direct connections, in PEM; needs the key and the authority
+    /// PEM certificate for direct connections; requires --direct-key and --direct-authority
     #[arg(long, env = "TROUPE_DIRECT_CERTIFICATE", value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub direct_certificate: Option<PathBuf>,
-    /// The key of that certificate, in PEM
+    /// PEM private key for direct connections
     #[arg(long, env = "TROUPE_DIRECT_KEY", value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub direct_key: Option<PathBuf>,
-    /// The authority that signed the certificates of all nodes, in PEM
+    /// PEM certificate of the CA that signed the certificates of all nodes
     #[arg(long, env = "TROUPE_DIRECT_AUTHORITY", value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub direct_authority: Option<PathBuf>,
-    /// Where to keep data
+    /// Data directory
     #[arg(long, env = "TROUPE_DATA", value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub data: Option<PathBuf>,
-    /// Where to serve HTTP
+    /// Address to listen on for HTTP
     #[arg(long, env = "TROUPE_HTTP", value_name = "ADDR")]
     pub http: Option<String>,
-    /// Names by which clients reach this node, where a proxy passes the name on, such as troupe.example.com
+    /// Host names to accept in requests that a proxy forwards, such as troupe.example.com
     #[arg(
         long,
         env = "TROUPE_HTTP_HOSTS",
@@ -355,24 +356,24 @@ pub struct NodeArguments {
         value_delimiter = ','
     )]
     pub http_hosts: Option<Vec<String>>,
-    /// Where servers outside reach the cluster, to post answers to `webhook` requests [default: the address of --http]
+    /// External base URL for `webhook` callbacks [default: the --http address]
     #[arg(long, env = "TROUPE_PUBLIC_URL", value_name = "URL", value_hint = ValueHint::Url)]
     pub public_url: Option<String>,
-    /// The folder of secrets, made by `troupe secrets new`: only clients that its access.toml knows are served
+    /// Secrets directory from `troupe secrets new`; only the clients in its access.toml are served
     #[arg(long, env = "TROUPE_SECRETS", value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub secrets: Option<PathBuf>,
-    /// Serve more than this machine without such rules: whoever reaches the node may do everything
+    /// Allow access from other machines without authentication; every client gets full permissions
     #[arg(long, env = "TROUPE_OPEN")]
     pub open: bool,
-    /// How many nodes a new cluster waits for before it begins
+    /// Number of nodes that must be present before a new cluster forms
     #[arg(long, env = "TROUPE_EXPECT", value_name = "N")]
     pub expect: Option<u32>,
-    /// How many shards a new cluster gets [default: 16]; two or three for each node that it may ever have, and it cannot
-    /// be changed later
+    /// Number of shards in a new cluster [default: 16]. It cannot be changed later, so allow two or three per node at
+    /// the largest planned size
     #[arg(long, env = "TROUPE_SHARDS", value_name = "N")]
     pub shards: Option<u32>,
-    /// The longest that a message between two nodes takes there and back, in milliseconds, 40 to 300 [default: 40]; a lost
-    /// leader is replaced later by as much as this is more
+    /// Maximum round-trip time between nodes in milliseconds, from 40 to 300 [default: 40]. Failover time grows in
+    /// proportion
     #[arg(long, env = "TROUPE_ROUND_TRIP_MS", value_name = "MS")]
     pub round_trip_ms: Option<u64>,
     /// Send traces to this OTLP endpoint (gRPC)
@@ -386,14 +387,14 @@ pub struct NodeArguments {
         value_delimiter = ','
     )]
     pub http_allow: Option<Vec<String>>,
-    /// How to write the log
+    /// Log format
     #[arg(long, env = "TROUPE_LOG_FORMAT", value_enum, value_name = "FORMAT")]
     pub log_format: Option<LogFormat>,
-    /// Go on alone as the system group, after the loss of most of its voters: for one start only, see
-    /// `troupe cluster recover --help`
+    /// Make this node the only voter of the system group after its quorum is lost. Use for one start only; see `troupe
+    /// cluster recover --help`
     #[arg(long)]
     pub recover_system: bool,
-    /// Print the effective settings as TOML and stop
+    /// Print the effective settings as TOML and exit
     #[arg(long)]
     pub print_config: bool,
 }
@@ -401,58 +402,58 @@ pub struct NodeArguments {
 /// `troupe check`
 #[derive(Debug, Args)]
 pub struct CheckArguments {
-    /// Scripts
+    /// Scripts to check
     #[arg(required = true, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub files: Vec<PathBuf>,
-    /// Print something of the compiled program
-    #[arg(long, value_enum, value_name = "WHAT")]
+    /// Print an intermediate form of the compiled program
+    #[arg(long, value_enum, value_name = "FORM")]
     pub emit: Option<Emit>,
-    /// Change the files as diagnostics and lints say
+    /// Apply the fixes that diagnostics and lints suggest
     #[arg(long)]
     pub fix: bool,
-    /// With --fix: show what would change, and change nothing
+    /// With --fix, print a diff instead of changing files
     #[arg(long, requires = "fix")]
     pub dry_run: bool,
-    /// Say where running instances of an earlier version of the script would go on
+    /// Report whether instances that run this earlier version of the script could migrate
     #[arg(long, value_name = "OLD", value_hint = ValueHint::FilePath)]
     pub against: Option<PathBuf>,
-    /// How to print what was found: json is for editors and other programs
+    /// Output format
     #[arg(long, short, value_enum, default_value_t = Output::Table)]
     pub output: Output,
 }
 
-/// What `check --emit` prints.
+/// The forms that `check --emit` can print.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Emit {
-    /// The instructions
+    /// The compiled instructions
     Ops,
 }
 
 /// `troupe run`
 #[derive(Debug, Args)]
 pub struct RunArguments {
-    /// The script
+    /// Script to run
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub file: PathBuf,
-    /// The worker, where the script has several
+    /// Worker to run, if the script defines several
     #[arg(long, value_name = "NAME")]
     pub worker: Option<String>,
-    /// The instance's key
-    #[arg(long, value_name = "K")]
+    /// Key of the instance
+    #[arg(long, value_name = "KEY")]
     pub key: Option<String>,
-    /// The run's config
+    /// Config of the run
     #[arg(long, value_name = "JSON")]
     pub config: Option<String>,
-    /// Messages: JSON values, each from a line of its own on, or one array of them; `-` is standard input
+    /// File of messages: JSON values that each start on a new line, or one JSON array; `-` reads standard input
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub messages: Option<PathBuf>,
     /// Stop at this virtual time [default: an hour after the last message]
     #[arg(long, value_name = "MS")]
     pub until: Option<u64>,
-    /// The virtual time of the start
+    /// Virtual time at which the run starts
     #[arg(long, value_name = "TIME", default_value = "2000-01-01T00:00:00.000Z")]
     pub now: String,
-    /// Where randomness comes from
+    /// Seed for random numbers
     #[arg(long, value_name = "N", default_value_t = 0)]
     pub seed: u64,
 }
@@ -460,40 +461,40 @@ pub struct RunArguments {
 /// `troupe test`
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Exit code 0 where all tests passed, 1 where one failed, 2 where a file does not compile or \
-    there is no test. How tests are written: docs/testing.md."
+    after_help = "Exits with 0 if all tests pass, 1 if a test fails, and 2 if a file does not compile or no test \
+                  is found. See docs/testing.md for how to write tests."
 )]
 pub struct TestArguments {
-    /// Test files, and folders to look for them in [default: the current folder]
+    /// Test files, or directories to search for them [default: the current directory]
     #[arg(value_name = "FILE", value_hint = ValueHint::AnyPath)]
     pub files: Vec<PathBuf>,
-    /// Only tests with this in their name
+    /// Run only tests whose name contains this text
     #[arg(long, value_name = "TEXT")]
     pub filter: Option<String>,
-    /// Run again what a change concerns, until interrupted
+    /// Rerun the affected tests whenever a file changes
     #[arg(long)]
     pub watch: bool,
     /// Stop at the first failure
     #[arg(long)]
     pub bail: bool,
-    /// How long a test may take
+    /// Time limit for each test, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 5_000, value_parser = clap::value_parser!(u64).range(50..))]
     pub timeout: u64,
-    /// Write the results to this file, as JUnit's XML
+    /// Write a JUnit XML report to this file
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub junit: Option<PathBuf>,
-    /// How to print results
+    /// Output format
     #[arg(long, short, value_enum, default_value_t = Output::Table)]
     pub output: Output,
 }
 
-/// What a request may ask to wait for.
+/// The event that a request waits for before it returns.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum Wait {
-    /// It is on the disks of a quorum
+    /// The request is durable on a quorum
     #[default]
     Commit,
-    /// The instance has dealt with it
+    /// The instance has processed the message
     Turn,
     /// The run has ended
     Outcome,
@@ -502,7 +503,7 @@ pub enum Wait {
 }
 
 impl Wait {
-    /// As in `?wait=`.
+    /// Returns the value of the `wait` query parameter.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -514,14 +515,14 @@ impl Wait {
     }
 }
 
-/// What `start` and `send` share.
+/// Options shared by `start` and `send`.
 #[derive(Debug, Args)]
 pub struct DeliveryArguments {
-    /// Makes a retry safe: the same key never applies twice
+    /// Key that makes retries safe: requests with the same key are applied once
     #[arg(long, value_name = "KEY")]
     pub idempotency_key: Option<String>,
-    /// When to return
-    #[arg(long, value_enum, default_value_t, value_name = "WHEN")]
+    /// Event to wait for before returning
+    #[arg(long, value_enum, default_value_t, value_name = "EVENT")]
     pub wait: Wait,
 }
 
@@ -536,15 +537,15 @@ pub struct ServicesArguments {
 /// `troupe start`
 #[derive(Debug, Args)]
 pub struct StartArguments {
-    /// The worker
+    /// Name of the worker
     pub name: String,
-    /// The instance's key
-    #[arg(long, value_name = "K")]
+    /// Key of the instance
+    #[arg(long, value_name = "KEY")]
     pub key: Option<String>,
-    /// The run's config
+    /// Config of the run
     #[arg(long, value_name = "JSON")]
     pub config: Option<String>,
-    /// The run's first message
+    /// First message of the run
     #[arg(long, value_name = "JSON")]
     pub message: Option<String>,
     #[command(flatten)]
@@ -558,11 +559,11 @@ pub struct StartArguments {
 /// `troupe send`
 #[derive(Debug, Args)]
 pub struct SendArguments {
-    /// `NAME` (routed by its key, or a run of its own) or `NAME/KEY`
+    /// `NAME/KEY`, or `NAME` to route by the worker's `key` option (without one, each message starts a run)
     pub target: String,
-    /// The message; `-` reads it from standard input
+    /// Message as JSON; `-` reads standard input
     pub message: String,
-    /// Only to a run that there is: the message starts none
+    /// Send to an existing run; never start one
     #[arg(long)]
     pub existing: bool,
     #[command(flatten)]
@@ -576,14 +577,14 @@ pub struct SendArguments {
 /// `troupe call`
 #[derive(Debug, Args)]
 pub struct CallArguments {
-    /// `NAME` (routed by its key, or a run of its own) or `NAME/KEY`
+    /// `NAME/KEY`, or `NAME` to route by the worker's `key` option (without one, each message starts a run)
     pub target: String,
-    /// The message; `-` reads it from standard input
+    /// Message as JSON; `-` reads standard input
     pub message: String,
-    /// Give up when there is no reply in this time: `30s`, `5m`. The worker goes on
-    #[arg(long, value_name = "TIME", value_parser = cancel::duration_ms)]
+    /// Stop waiting after this duration, such as `30s` or `5m`; the worker keeps running
+    #[arg(long, value_name = "DURATION", value_parser = cancel::duration_ms)]
     pub timeout: Option<u64>,
-    /// Makes a retry safe: the same key never applies twice
+    /// Key that makes retries safe: requests with the same key are applied once
     #[arg(long, value_name = "KEY")]
     pub idempotency_key: Option<String>,
     #[command(flatten)]
@@ -594,38 +595,38 @@ pub struct CallArguments {
 /// `troupe doctor`
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Exit code 0 where nothing is wrong, 1 where something is. Settings are those of `troupe node`. Where \
-                  they do not say where the node serves, the cluster is that of TROUPE_URL."
+    after_help = "Takes the same settings as `troupe node`. If neither --http nor --config is given, the cluster \
+                  at TROUPE_URL is checked. Exits with 1 if a check is BAD, otherwise with 0."
 )]
 pub struct DoctorArguments {
     #[command(flatten)]
     #[allow(missing_docs)]
     pub node: NodeArguments,
-    /// Check the cluster of this node, from anywhere, and nothing of this machine
+    /// Check only the cluster of the node at this URL, and skip the checks of this machine
     #[arg(long, value_name = "URL", value_parser = url)]
     pub url: Option<String>,
-    /// How to print results
+    /// Output format
     #[arg(long, short, value_enum, default_value_t = Output::Table)]
     pub output: Output,
 }
 
-/// Commands that concern one instance.
+/// Arguments of the commands that act on one instance.
 #[derive(Debug, Args)]
 pub struct InstanceArguments {
-    /// `NAME/KEY`; `NAME` alone is `NAME/default`
+    /// Instance as `NAME/KEY`; `NAME` alone means `NAME/default`
     pub instance: String,
     #[command(flatten)]
     #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 
-/// Commands that concern one instance, or all instances of a worker.
+/// Arguments of the commands that act on one instance or on all instances of a worker.
 #[derive(Debug, Args)]
 pub struct TargetArguments {
     #[command(flatten)]
     #[allow(missing_docs)]
     pub instance: InstanceArguments,
-    /// All instances of the worker NAME, and its queued messages and starts
+    /// Apply to all instances of the named worker, and to its queued messages and starts
     #[arg(long)]
     pub all: bool,
 }
@@ -636,13 +637,13 @@ pub struct GetArguments {
     #[command(flatten)]
     #[allow(missing_docs)]
     pub instance: InstanceArguments,
-    /// Read what the answering node has, which may be a moment old
+    /// Read from the contacted node's replica, which may be slightly stale
     #[arg(long)]
     pub local: bool,
-    /// Print what a function of the worker's option `query` says of the state
+    /// Call this function of the worker's `query` option and print its result
     #[arg(long, value_name = "NAME")]
     pub query: Option<String>,
-    /// What the function gets behind the state: a JSON array
+    /// JSON array of arguments to pass to the query function after the state
     #[arg(long, value_name = "JSON", requires = "query", default_value = "[]")]
     pub args: String,
 }
@@ -650,21 +651,21 @@ pub struct GetArguments {
 /// `troupe list`
 #[derive(Debug, Args)]
 pub struct ListArguments {
-    /// Only instances of this worker
+    /// List only instances of this worker
     pub name: Option<String>,
-    /// Only instances with this status
+    /// List only instances with this status
     #[arg(long, value_name = "STATUS", value_parser = PossibleValuesParser::new(Standing::ALL.map(Standing::as_str).into_iter().chain(["cancelled"])))]
     pub status: Option<String>,
-    /// Only instances with this label, as the worker's option `labels` says; several must all hold
+    /// List only instances with this label (see the worker's `labels` option); repeat to require several
     #[arg(long = "where", value_name = "LABEL=VALUE", value_parser = label)]
     pub labels: Vec<(String, String)>,
-    /// How many instances of each worker do what
+    /// Count the instances of each worker by status
     #[arg(long, conflicts_with_all = ["status", "labels", "limit"])]
     pub count: bool,
-    /// The workers that serve names, instead of instances
+    /// List deployed workers instead of instances
     #[arg(long, conflicts_with_all = ["name", "status", "labels", "limit", "count"])]
     pub deployed: bool,
-    /// How many at most
+    /// Maximum number of instances to list
     #[arg(long, default_value_t = 100, value_name = "N")]
     pub limit: usize,
     #[command(flatten)]
@@ -689,7 +690,7 @@ pub struct LogsArguments {
     #[command(flatten)]
     #[allow(missing_docs)]
     pub instance: InstanceArguments,
-    /// Go on printing what comes
+    /// Keep printing new lines as they are written
     #[arg(long, short)]
     pub follow: bool,
 }
@@ -700,7 +701,7 @@ pub struct PageArguments {
     #[command(flatten)]
     #[allow(missing_docs)]
     pub instance: InstanceArguments,
-    /// How many at most
+    /// Maximum number of entries to print
     #[arg(long, default_value_t = 100, value_name = "N")]
     pub limit: usize,
 }
@@ -711,7 +712,7 @@ pub struct OutboxArguments {
     #[command(flatten)]
     #[allow(missing_docs)]
     pub page: PageArguments,
-    /// Go on printing what comes
+    /// Keep printing new messages as they are sent
     #[arg(long, short)]
     pub follow: bool,
 }
@@ -719,12 +720,12 @@ pub struct OutboxArguments {
 /// `troupe watch`
 #[derive(Debug, Args)]
 pub struct WatchArguments {
-    /// The reactive function
+    /// Name of the reactive function
     pub name: String,
-    /// Its arguments, a JSON array
+    /// Arguments of the function, as a JSON array
     #[arg(default_value = "[]")]
     pub args: String,
-    /// Print what it is now, and end
+    /// Print the current value and exit
     #[arg(long)]
     pub once: bool,
     #[command(flatten)]
@@ -735,7 +736,7 @@ pub struct WatchArguments {
 /// `troupe trace`
 #[derive(Debug, Args)]
 pub struct TraceArguments {
-    /// A message's id, as `send` prints it
+    /// Message id, as printed by `troupe send`
     pub message: String,
     #[command(flatten)]
     #[allow(missing_docs)]

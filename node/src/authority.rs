@@ -1,4 +1,4 @@
-//! Whom the command line trusts to name nodes: the authorities of a file, or those of this machine.
+//! Loads the CA certificates that the command line trusts, from a file or from the system.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -8,21 +8,23 @@ use server::config::in_home;
 use tokio_rustls::rustls::crypto::ring;
 use ureq::tls::{Certificate, PemItem, RootCerts, TlsConfig, parse_pem};
 
-/// The variable that names the file, as `--authority` does.
+/// The environment variable equivalent to `--authority`.
 const VARIABLE: &str = "TROUPE_AUTHORITY";
 
-/// The certificates of authorities.
+/// A set of trusted CA certificates.
 #[derive(Clone, Debug)]
 pub struct Authority(Arc<Vec<Certificate<'static>>>);
 
 impl Authority {
-    /// Reads a file in PEM.
+    /// Reads a PEM file.
     ///
     /// # Errors
-    /// It cannot be read, or has no certificate.
+    /// Fails if the file cannot be read or contains no certificate.
     pub fn read(path: &str) -> Result<Authority, String> {
         if path.is_empty() {
-            return Err(format!("it is empty: name a file, or unset {VARIABLE}"));
+            return Err(format!(
+                "the path is empty; specify a file, or unset {VARIABLE}"
+            ));
         }
         let path = in_home(Path::new(path)).map_err(|error| error.to_string())?;
         let pem = text_file::read_pem(&path).map_err(|error| error.to_string())?;
@@ -33,15 +35,15 @@ impl Authority {
         });
         let certificates: Vec<_> = certificates.collect();
         match certificates.is_empty() {
-            true => Err("it has no certificate".to_owned()),
+            true => Err("the file contains no certificate".to_owned()),
             false => Ok(Authority(Arc::new(certificates))),
         }
     }
 
-    /// That of the file which `TROUPE_AUTHORITY` names, where it does.
+    /// Reads the file in `TROUPE_AUTHORITY`, if that is set.
     ///
     /// # Errors
-    /// As for [`Authority::read`].
+    /// See [`Authority::read`].
     pub fn of_environment() -> anyhow::Result<Option<Authority>> {
         let path = std::env::var(VARIABLE).ok().filter(|path| !path.is_empty());
         let read = path.map(|path| Authority::read(&path));
@@ -49,7 +51,7 @@ impl Authority {
         read.map_err(|error| anyhow::anyhow!("{VARIABLE}: {error}"))
     }
 
-    /// Those that this machine trusts.
+    /// Loads the system's certificates.
     fn of_machine() -> Authority {
         let found = rustls_native_certs::load_native_certs().certs.into_iter();
         let certificates = found.map(|certificate| Certificate::from_der(&certificate).to_owned());
@@ -57,7 +59,7 @@ impl Authority {
     }
 }
 
-/// How connections to `url` are encrypted, where they are.
+/// Returns the TLS configuration for connections to `url`.
 pub(crate) fn encryption(url: &str, authority: Option<&Authority>) -> TlsConfig {
     let builder = TlsConfig::builder();
     if !url.starts_with("https://") {

@@ -1,5 +1,4 @@
-//! The command line's HTTP client: one call of the public interface each, errors as problem details.
-//! Comes after `commands`, before a node's `http`; uses nothing that any other client could not.
+//! The HTTP client of the command line. It uses only the public API, and returns error responses as [`Problem`].
 
 use std::io::{BufRead, BufReader, Read};
 use std::path::Path;
@@ -16,22 +15,22 @@ use ureq::http::HeaderValue;
 use crate::arguments::ClientArguments;
 use crate::authority::encryption;
 
-/// Longer than any wait that a node grants, so that the node's own answer is the one that is seen.
+/// Longer than a node's own wait limit, so that the user sees the node's response instead of a client timeout.
 const TIMEOUT: Duration = Duration::from_secs(70);
-/// The same where the answer comes when all running instances have moved: a million take minutes.
+/// The timeout for migrations, which take minutes for a million instances.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(3600);
 
-/// A connection to any node of a cluster.
+/// A client of one node.
 pub struct Client {
     agent: ureq::Agent,
     url: String,
     namespace: String,
 }
 
-/// The variable that names the file with this client's token.
+/// The environment variable with the path of this client's token file.
 const TOKEN_FILE: &str = "TROUPE_TOKEN_FILE";
 
-/// Adds the token to a request. The file is read each time, because those who keep such files replace them.
+/// Adds the token to a request. The file is read each time because tokens may be rotated.
 fn with_token(
     mut request: ureq::http::Request<ureq::SendBody<'_>>,
     next: ureq::middleware::MiddlewareNext<'_>,
@@ -39,7 +38,7 @@ fn with_token(
     if let Some(path) = std::env::var_os(TOKEN_FILE).filter(|path| !path.is_empty()) {
         let mut value = bearer(Path::new(&path)).map_err(|why| {
             let path = path.to_string_lossy();
-            ureq::Error::Other(format!("{TOKEN_FILE} names `{path}`, which {why}").into())
+            ureq::Error::Other(format!("the token file `{path}` ({TOKEN_FILE}) {why}").into())
         })?;
         value.set_sensitive(true);
         request.headers_mut().insert("authorization", value);
@@ -47,7 +46,7 @@ fn with_token(
     next.handle(request)
 }
 
-/// The `Authorization` header for the token in a file. The error never quotes the file's content.
+/// Builds the `Authorization` header from a token file. Errors never quote the file's content.
 fn bearer(path: &Path) -> Result<HeaderValue, String> {
     let unreadable = |error: &dyn std::fmt::Display| format!("cannot be read: {error}");
     let path = in_home(path).map_err(|error| unreadable(&error))?;
@@ -61,32 +60,32 @@ fn bearer(path: &Path) -> Result<HeaderValue, String> {
     value
         .filter(|_| token.bytes().all(is_token))
         .ok_or_else(|| {
-            "must contain only the token, without quotes, spaces or further lines".to_owned()
+            "must contain only the token, without quotes, spaces or extra lines".to_owned()
         })
 }
 
-/// One event of a live stream.
+/// A server-sent event.
 pub struct Event {
-    /// What `Last-Event-ID` would resume after.
+    /// The id to pass as `Last-Event-ID` to resume after this event.
     pub id: String,
     /// The event's data.
     pub data: String,
 }
 
 impl Client {
-    /// A client of the node that the arguments name.
+    /// Creates a client with the default timeout.
     #[must_use]
     pub fn new(arguments: &ClientArguments) -> Client {
         Client::waiting(arguments, TIMEOUT)
     }
 
-    /// The same for requests that give running instances another program.
+    /// Creates a client whose timeout is long enough for migrations.
     #[must_use]
     pub fn moving(arguments: &ClientArguments) -> Client {
         Client::waiting(arguments, MOVE_TIMEOUT)
     }
 
-    /// The same for requests whose answer is worth no more after this time.
+    /// Creates a client with the given response timeout.
     #[must_use]
     pub fn waiting(arguments: &ClientArguments, timeout: Duration) -> Client {
         let config = ureq::Agent::config_builder()
@@ -104,19 +103,19 @@ impl Client {
         }
     }
 
-    /// `GET` below `/v1`.
+    /// Sends a `GET` request to `path` under `/v1`.
     ///
     /// # Errors
-    /// The node cannot be reached, or it answers with a problem.
+    /// Fails if the node is unreachable or returns an error.
     pub fn get<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
         let sent = self.agent.get(self.address(path)?).call();
         self.read(sent)
     }
 
-    /// The text of `/metrics`.
+    /// Fetches `/metrics`.
     ///
     /// # Errors
-    /// As for [`Client::get`].
+    /// See [`Client::get`].
     pub fn metrics(&self) -> anyhow::Result<String> {
         let sent = self.agent.get(format!("{}/metrics", self.url)).call();
         let mut response = sent.map_err(|error| self.unreachable(&error))?;
@@ -126,10 +125,10 @@ impl Client {
         }
     }
 
-    /// `POST` below `/v1` with a JSON body.
+    /// Sends a `POST` request with a JSON body to `path` under `/v1`.
     ///
     /// # Errors
-    /// As for [`Client::get`].
+    /// See [`Client::get`].
     pub fn post<B: Serialize, T: DeserializeOwned>(
         &self,
         path: &str,
@@ -143,19 +142,19 @@ impl Client {
         self.read(request.send_json(body))
     }
 
-    /// `DELETE` below `/v1`.
+    /// Sends a `DELETE` request to `path` under `/v1`.
     ///
     /// # Errors
-    /// As for [`Client::get`].
+    /// See [`Client::get`].
     pub fn delete<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
         let sent = self.agent.delete(self.address(path)?).call();
         self.read(sent)
     }
 
-    /// Follows a live stream (server-sent events) until it ends or `each` says stop.
+    /// Reads server-sent events until the stream ends or `each` returns `false`.
     ///
     /// # Errors
-    /// As for [`Client::get`], or the connection breaks.
+    /// Fails like [`Client::get`], or if the connection is lost.
     pub fn follow(
         &self,
         path: &str,
@@ -176,7 +175,7 @@ impl Client {
         let reader = BufReader::new(response.body_mut().as_reader());
         let (mut id, mut data) = (String::new(), String::new());
         for line in reader.lines() {
-            let line = line.context("the stream broke")?;
+            let line = line.context("the event stream was interrupted")?;
             if let Some(value) = line.strip_prefix("id:") {
                 value.trim().clone_into(&mut id);
             } else if let Some(value) = line.strip_prefix("data:") {
@@ -194,10 +193,10 @@ impl Client {
         Ok(())
     }
 
-    /// `POST` below `/v1`, answered with bytes that are read as they come.
+    /// Sends a `POST` request to `path` under `/v1` and streams the response body.
     ///
     /// # Errors
-    /// As for [`Client::get`].
+    /// See [`Client::get`].
     pub fn download(&self, path: &str) -> anyhow::Result<impl Read + use<>> {
         let sent = self.agent.post(self.address(path)?).send_empty();
         let mut response = sent.map_err(|error| self.unreachable(&error))?;
@@ -215,7 +214,7 @@ impl Client {
         }
         ensure!(
             !self.namespace.is_empty(),
-            "the namespace is empty: give --namespace a value, or set or unset TROUPE_NAMESPACE"
+            "the namespace is empty; pass a value to --namespace, or set or unset TROUPE_NAMESPACE"
         );
         Ok(format!(
             "{}/v1/ns/{}{path}",
@@ -235,7 +234,8 @@ impl Client {
                 .with_config()
                 .limit(64 << 20)
                 .read_json();
-            return body.context("the node's answer is not what this version expects");
+            return body
+                .context("cannot parse the node's response; it may run a different version");
         }
         Err(problem(&mut response))
     }
@@ -247,28 +247,29 @@ impl Client {
         }
         if text.contains("certificate") {
             return anyhow!(
-                "{} cannot prove who it is: {error}\nhint: name the authority that signed its certificate with --authority; the \
-                 certificate has to name this address, and must not be that of the authority itself (docs/security.md)",
+                "cannot verify the certificate of {}: {error}\nhint: pass the signing CA's certificate with \
+                 --authority; the node's certificate must cover this address and must not be the CA certificate \
+                 itself (docs/security.md)",
                 self.url
             );
         }
         anyhow!(
-            "no answer from {}: {error}\nhint: is a node running there? `troupe dev` starts one; \
-             --url or TROUPE_URL names another",
+            "no response from {}: {error}\nhint: start a node with `troupe dev`, or select one with --url or \
+             TROUPE_URL",
             self.url
         )
     }
 }
 
-/// Refuses a path with an empty segment, which the node could only report as an unknown path. It comes from an empty
-/// argument, such as `Order/$ID` with an unset variable.
+/// Rejects a path with an empty segment, which the node could only report as an unknown route. The usual cause is an
+/// unset shell variable, as in `Order/$ID`.
 fn check_segments(path: &str) -> anyhow::Result<()> {
     let path = path.split('?').next().unwrap_or_default();
     let segments: Vec<&str> = path.split('/').skip(1).collect();
     match segments[..] {
-        ["workers", "", ..] => bail!("the worker name is empty: write NAME or NAME/KEY"),
+        ["workers", "", ..] => bail!("the worker name is empty; expected NAME or NAME/KEY"),
         ["workers", _, "instances", "", ..] | ["workers", _, "", ..] => {
-            bail!("the key after the `/` is empty: write NAME/KEY, or NAME alone")
+            bail!("the key after the `/` is empty; expected NAME or NAME/KEY")
         }
         _ if segments.contains(&"") => bail!("a name or id is empty in `{path}`"),
         _ => Ok(()),
@@ -279,11 +280,11 @@ fn problem(response: &mut ureq::http::Response<ureq::Body>) -> anyhow::Error {
     let status = response.status();
     match response.body_mut().read_json::<Problem>() {
         Ok(problem) => anyhow::Error::new(problem),
-        Err(_) => anyhow!("the node answered {status}"),
+        Err(_) => anyhow!("the node returned {status}"),
     }
 }
 
-/// A path segment with everything percent-encoded that is not unreserved (RFC 3986, section 2.3).
+/// Percent-encodes a path segment, except for unreserved characters (RFC 3986, section 2.3).
 #[must_use]
 pub fn segment(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
@@ -306,7 +307,7 @@ pub fn instance(text: &str) -> (&str, Option<&str>) {
     }
 }
 
-/// The path of an instance; `NAME` alone is `NAME/default`.
+/// Returns the API path of an instance. `NAME` alone means `NAME/default`.
 #[must_use]
 pub fn instance_path(text: &str) -> String {
     let (name, key) = instance(text);

@@ -5,13 +5,15 @@
 use std::ffi::OsString;
 use std::path::Path;
 
-/// The variables that end in a carriage return, each with its intended value.
+/// Returns the variables that end in a carriage return, each with its corrected value.
+///
+/// A value that names an existing path is left alone.
 pub fn corrections(
     variables: impl Iterator<Item = (OsString, OsString)>,
 ) -> Vec<(OsString, String)> {
     let corrections = variables.filter_map(|(name, value)| {
         let intended = value.to_str()?.strip_suffix('\r')?;
-        // A data folder that was created under such a name stays in use.
+        // A data directory that was created under such a name must stay in use.
         let is_repaired = name.to_str()?.starts_with("TROUPE_") && !Path::new(&value).exists();
         is_repaired.then(|| (name, intended.to_owned()))
     });

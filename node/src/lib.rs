@@ -1,5 +1,4 @@
-//! The command line of `troupe`: commands, what they print, the demo and the tests of workers. Before it comes `main`,
-//! after it the server, which this crate starts. The only crate that reads arguments.
+//! The `troupe` command line: argument parsing, commands, output, the demo and the test runner.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod arguments;
@@ -11,4 +10,5 @@ pub mod demo;
 pub mod environment;
 pub mod output;
 mod script_errors;
+mod sources;
 pub mod testing;

@@ -1,12 +1,12 @@
-//! The `troupe` binary: parses the command line and carries the command out.
+//! The entry point of the `troupe` binary.
 
 use std::process::ExitCode;
 
 use clap::Parser;
 use node::arguments::Arguments;
 
-/// A message is many small allocations, made on one thread and freed on another: the system's
-/// allocator took a sixth of a node's time.
+/// Messages cause many small allocations that are freed on another thread. The system allocator took a sixth of a
+/// node's CPU time.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -1,13 +1,11 @@
-//! Errors of scripts as `check` shows those of the compiler: with the line on which they arose. Comes after a run
-//! here or a test; before the terminal.
+//! Renders runtime errors of scripts like compiler diagnostics, with the source line.
 
 use vm::Diagnostic;
 use vm::error::StackFrame;
 use vm::source::Span;
 use vm::{ScriptError, Source, codes};
 
-/// An error with the line of its innermost frame underlined. `files` are those of the program, each under the name
-/// that frames have for it.
+/// Renders an error, underlining the line of its innermost frame. `files` maps the file names in frames to sources.
 #[must_use]
 pub(crate) fn rendered(error: &ScriptError, files: &[(&str, &Source)], colours: bool) -> String {
     let source_of = |frame: &StackFrame| {
@@ -35,7 +33,7 @@ pub(crate) fn rendered(error: &ScriptError, files: &[(&str, &Source)], colours: 
     diagnostic.render(source, colours)
 }
 
-/// The offset in bytes of a line and a column in characters.
+/// Converts a line and a character column into a byte offset.
 fn offset(source: &Source, line: u32, column: u32) -> u32 {
     let mut at = 0;
     for (number, text) in source.text.split_inclusive('\n').enumerate() {

@@ -1,4 +1,4 @@
-//! The flags of `troupe bench`, and the help that teaches them.
+//! The arguments and help text of `troupe bench`.
 
 use std::path::PathBuf;
 
@@ -6,81 +6,79 @@ use clap::{Args, ValueEnum, ValueHint};
 
 const EXAMPLES: &str = "\
 Examples:
-  What one node does, and three on NATS:
+  Throughput of one node, and of three nodes on NATS:
     troupe bench
     troupe bench --nodes 3 --direct
 
-  Waits at a rate that users come at, whether or not the last one was answered. They count from the moment
-  at which a request was due, so that a stall is seen in every request that it held up:
+  Latency at a fixed rate, counted from when each request was due, so that stalls are not hidden:
     troupe bench adds --nodes 1 --clients 256 --rate 5000
 
-  What a lost node costs, twenty times over, with a picture of it; the same for a node that hangs, for one
-  that is cut off (as root on Linux: nodes and bus then run in network namespaces), for a bus that is gone,
-  and for a node that is drained:
+  Failover after crashes (with a chart), hangs, partitions (requires root), bus outages and drains:
     troupe bench failover --nodes 3 --kills 20 --picture failover.svg
     troupe bench failover --nodes 3 --kills 20 --fault both
     troupe bench failover --nodes 3 --kills 6 --fault partition
     troupe bench failover --nodes 3 --kills 6 --fault bus
     troupe bench failover --nodes 3 --kills 6 --planned
 
-  What adds wait for while backups are read, and beside values of 8 MiB:
+  Latency during backups and during commits of 8 MiB values:
     troupe bench backup large --nodes 3 --workers 20000
 
-  How long a look through a million workers takes, and what adds wait for meanwhile; and a look at any past state:
+  A query over a million instances and its effect on latency, and reads of past states:
     troupe bench query --nodes 1 --workers 1000000
     troupe bench past --nodes 1
 
-  How long a million running workers take to move to a new program, and what adds wait for meanwhile:
+  A migration of a million instances and its effect on latency:
     troupe bench migrate --nodes 1 --workers 1000000
 
-  The latency of one worker beside the migration of another, and beside runaway workers (which write up to 50 MB a second):
+  Latency of one worker while another migrates or runs away (writes up to 50 MB/s):
     troupe bench isolation --nodes 1 --workers 100000
 
-  Whether cost stays flat as work grows:
+  Scaling with the number of instances, messages and shards:
     troupe bench workers messages shards --nodes 1
 
-  What a change did:
+  Comparison before and after a change:
     troupe bench adds ring --nodes 1 --save before.json
     troupe bench adds ring --nodes 1 --compare before.json
 
-Every run reads back what it did: counters have to hold exactly what was acknowledged, workflows have to
-return their sum, tokens have to have made their hops. A run in which that does not hold fails.
+An add is a durable message that increments a counter. Every run verifies its results, and fails if an acknowledged \
+operation was lost or applied twice.
 
-CPU, flushes and bytes are per operation and of all nodes (and of NATS); the load generator shares the machine,
-and what it takes is shown beside them. OTHER is how many cores something else kept busy meanwhile: above
-0.3, believe CPU per operation rather than rates.";
+CPU, flushes and bytes are per operation, summed over all nodes (CPU includes NATS). The load generator runs on the \
+same machine, and its CPU time is shown separately. OTHER is the number of cores that other processes used; above 0.3, \
+rely on CPU per operation rather than on throughput.
+
+The benchmark requires Linux.";
 
 /// `troupe bench`
 #[derive(Clone, Debug, Args)]
 #[command(after_long_help = EXAMPLES)]
 pub struct BenchArguments {
-    /// What to measure, one after the other
+    /// Benchmarks to run, in order
     #[arg(value_enum, default_values_t = [Work::Adds, Work::Ring], hide_default_value = true)]
     pub work: Vec<Work>,
 
-    /// Nodes of the cluster; more than one use a real NATS server from PATH or --nats
+    /// Number of nodes; more than one requires a NATS server from PATH or --nats
     #[arg(long, value_name = "N", default_values_t = [1], value_delimiter = ',', help_heading = "Cluster")]
     pub nodes: Vec<u32>,
-    /// Shards of the cluster
+    /// Number of shards
     #[arg(long, value_name = "N", default_value_t = 16, help_heading = "Cluster")]
     pub shards: u32,
-    /// Let the nodes of a cluster connect to each other directly
+    /// Use direct connections between nodes
     #[arg(long, help_heading = "Cluster")]
     pub direct: bool,
-    /// Close the nodes with this folder of secrets, and reach them with the token in TROUPE_TOKEN_FILE; over HTTPS where
-    /// it has a certificate
+    /// Secure the nodes with this secrets directory and authenticate with TROUPE_TOKEN_FILE; uses HTTPS if it has a
+    /// certificate
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath, help_heading = "Cluster")]
     pub secrets: Option<PathBuf>,
-    /// The NATS server's binary
+    /// Path of the NATS server binary
     #[arg(long, value_name = "FILE", env = "TROUPE_TEST_NATS_SERVER", value_hint = ValueHint::FilePath, help_heading = "Cluster")]
     pub nats: Option<PathBuf>,
-    /// Where nodes keep their data while they are measured: the disk that is measured [default: the
-    /// system's temporary folder]
+    /// Directory for node data, on the disk to be measured [default: the system's temporary directory]
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath, help_heading = "Cluster")]
     pub data: Option<PathBuf>,
 
-    /// Concurrent clients, each with one connection and one request at a time [default: 1,64,256 for adds, 64
-    /// for other work]
+    /// Number of concurrent clients, each with one connection and one request in flight [default: 1,64,256 for adds,
+    /// otherwise 64]
     #[arg(
         long,
         value_name = "N",
@@ -89,126 +87,126 @@ pub struct BenchArguments {
         hide_default_value = true
     )]
     pub clients: Vec<u32>,
-    /// Requests a second, sent when they are due and not when the last one was answered; without it each client
-    /// sends its next request when it has an answer
+    /// Send this many requests per second regardless of responses (open loop); by default each client waits for its
+    /// response
     #[arg(long, value_name = "N", help_heading = "Load")]
     pub rate: Option<u64>,
-    /// Workers that the load is spread over
+    /// Number of instances to spread the load over
     #[arg(long, default_value_t = 1000, value_name = "N", help_heading = "Load")]
     pub workers: u64,
-    /// Seconds for each measurement
+    /// Duration of each measurement, in seconds
     #[arg(long, default_value_t = 5, value_name = "N", help_heading = "Load")]
     pub seconds: u64,
-    /// Repetitions; the median is printed
+    /// Number of repetitions; the median is reported
     #[arg(long, default_value_t = 3, value_name = "N", help_heading = "Load")]
     pub rounds: u32,
-    /// Where `workers`, `messages` and `shards` end, and the steps of `past` [default: 100000, 100000, 64, 10000]
+    /// Upper limit for `workers`, `messages` and `shards`, and number of steps for `past` [default: 100000, 100000, 64,
+    /// 10000]
     #[arg(long, value_name = "N", help_heading = "Load")]
     pub up_to: Option<u64>,
 
-    /// Nodes lost one after the other by `failover`
+    /// Number of faults to inject, one after another
     #[arg(long, default_value_t = 6, value_name = "N", help_heading = "Failover")]
     pub kills: u32,
-    /// What is lost, and how
+    /// Kind of fault to inject
     #[arg(long, value_enum, default_value_t = Fault::Kill, help_heading = "Failover")]
     pub fault: Fault,
-    /// Drain nodes instead, as before an upgrade
+    /// Drain nodes, as before an upgrade, instead of injecting faults
     #[arg(long, conflicts_with = "fault", help_heading = "Failover")]
     pub planned: bool,
-    /// Seconds that the cluster is watched after a loss, and again after the return
+    /// Seconds to observe the cluster after each fault and after each recovery
     #[arg(long, default_value_t = 3, value_name = "N", help_heading = "Failover")]
     pub watch: u64,
-    /// Draw waits over time, with what happened, as SVG
+    /// Write an SVG chart of latency over time to this file
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Failover")]
     pub picture: Option<PathBuf>,
 
-    /// How to print results
+    /// Output format
     #[arg(long, short, value_enum, default_value_t = Form::Table, help_heading = "Results")]
     pub output: Form,
-    /// Keep the results, as JSON
+    /// Save the results to this JSON file
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Results")]
     pub save: Option<PathBuf>,
-    /// Print how results compare to those that --save kept: above 1 is more than there
+    /// Print the ratio of each result to the one in this file from --save
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Results")]
     pub compare: Option<PathBuf>,
 }
 
-/// How results are printed.
+/// The output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Form {
-    /// For people
+    /// Human-readable text
     Table,
-    /// For programs: what --save keeps
+    /// JSON, as written by --save
     Json,
-    /// For documents
+    /// Markdown tables
     Markdown,
 }
 
-/// What `failover` loses, and how.
+/// The kind of fault that `failover` injects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Fault {
-    /// Its process is killed (SIGKILL), and started again
+    /// Kill a node (SIGKILL), then restart it
     Kill,
-    /// Its process hangs (SIGSTOP), and goes on
+    /// Suspend a node (SIGSTOP), then resume it
     Pause,
-    /// One and the other in turn
+    /// Alternate between kill and pause
     Both,
-    /// The network between it and all else but the clients is cut, in both directions, and mended
+    /// Cut a node off from the bus and the other nodes, but not from clients
     Partition,
-    /// The same, but only what it sends is lost
+    /// Like partition, but drop only outgoing packets
     Mute,
-    /// The same, but only what is sent to it is lost
+    /// Like partition, but drop only incoming packets
     Deaf,
-    /// No node is lost but the bus: its process is killed, and started again a second later
+    /// Kill the NATS server and restart it after one second
     Bus,
-    /// Each of them in turn
+    /// Cycle through all kinds
     All,
 }
 
-/// A kind of work to measure.
+/// A benchmark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Work {
-    /// Durable adds to one of 1000 counters over HTTP
+    /// Durable adds to 1000 counters over HTTP
     Adds,
-    /// Hops of tokens around a ring of workers; with --shards 1 inside one shard
+    /// Tokens passed around a ring of instances; use --shards 1 to stay within a shard
     Ring,
-    /// Messages to 1000 workers that each pass them on to one
+    /// Messages to 1000 instances that each forward them to one instance
     FanIn,
-    /// Workflows of five durable steps, each a call to a worker of the same key group, until the client has
-    /// the result
+    /// Workflows of five durable steps, each a call to an instance in the same key group
     Workflow,
-    /// The same with each step by a worker in any shard
+    /// Like workflow, but each step calls an instance in any shard
     WorkflowAcross,
-    /// Timers that become due at a rate: how late they are
+    /// Lateness of timers that fire at a fixed rate
     Timers,
-    /// Seven adds, two reads and a workflow in ten
+    /// 70% adds, 20% reads and 10% workflows
     Mixed,
-    /// From the start of the processes to the first durable add
+    /// Time from process start to the first durable add
     Start,
-    /// A node killed and started again: until it serves
+    /// Time until a killed node is ready again
     Restart,
-    /// Memory and CPU of nodes that do nothing
+    /// Memory and CPU of idle nodes
     Idle,
-    /// Nodes lost under load: the longest wait of any request
+    /// Maximum latency when nodes fail under load
     Failover,
-    /// Twice as much as the cluster can do: what is done, what is refused
+    /// Throughput and rejections at twice the cluster's capacity
     Overload,
-    /// Adds at a rate, and the same while backups are read
+    /// Latency of adds before and during backups
     Backup,
-    /// Adds at a rate, and the same while values of 8 MiB are committed
+    /// Latency of adds before and during commits of 8 MiB values
     Large,
-    /// Adds at a rate, and the same while queries look through all workers
+    /// Latency of adds before and during queries over all instances
     Query,
-    /// Adds at a rate, and the same while running workers take a new program: until all have it
+    /// Duration of a migration, and latency of adds before and during it
     Migrate,
-    /// Adds at a rate: alone, beside the migration of another worker, and beside runaway workers
+    /// Latency of adds while another worker migrates or runs away
     Isolation,
-    /// The state of one worker after any of its steps
+    /// Time to compute a past state of one instance
     Past,
-    /// Ever more workers: first messages, adds to any of them, memory, files, a restart
+    /// Throughput, memory, disk usage and restart time as instances increase
     Workers,
-    /// Ever more adds to one worker: rate and cost
+    /// Throughput and cost as the history of one instance grows
     Messages,
-    /// Adds and hops over ever more shards
+    /// Adds and ring hops as shards increase
     Shards,
 }

@@ -1,9 +1,8 @@
-//! How a run compares to one that was kept. Rows belong together that have the same work, nodes, clients and
-//! rate; what stands alone gets no ratio.
+//! Compares a report with a saved baseline. Rows match if their work, nodes, clients and rate are equal.
 
 use super::report::{Figure, Ratio, Report, Row};
 
-/// Gives each row and figure of `report` its ratio to the one of `other` that belongs to it.
+/// Sets the ratio of each row and figure of `report` that has a match in `other`.
 pub(super) fn compare(report: &mut Report, other: &Report) {
     for row in &mut report.rows {
         let twin = twin(row, &other.rows);
@@ -21,7 +20,7 @@ fn twin<'a>(row: &Row, others: &'a [Row]) -> Option<&'a Row> {
         (&other.work, other.nodes, other.clients, other.rate)
             == (&row.work, row.nodes, row.clients, row.rate)
     };
-    // The closest kind of cluster, where there are several.
+    // Among several matches, prefer the most similar cluster.
     let alike = |other: &&Row| {
         (u32::from(other.direct == row.direct) * 2) + u32::from(other.shards == row.shards)
     };
@@ -39,7 +38,7 @@ fn ratio(row: &Row, other: &Row) -> Ratio {
     }
 }
 
-/// None where there is nothing to divide by.
+/// Divides, or returns `None` if the baseline is not positive.
 fn quotient(now: f64, then: f64) -> Option<f64> {
     (then > 0.0 && now.is_finite()).then(|| now / then)
 }
@@ -80,7 +79,7 @@ mod tests {
         assert_eq!(ratio.per_second, Some(2.0));
         assert_eq!(ratio.p99, Some(0.25));
         assert_eq!(ratio.node_cpu, Some(1.0));
-        // Nothing is divided by nothing.
+        // A baseline of zero gives no ratio.
         assert_eq!(ratio.p50, None);
         assert_eq!(report.rows[1].ratio, None);
     }

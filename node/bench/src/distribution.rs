@@ -1,18 +1,17 @@
-//! A histogram for people: how many waits were how long, one line for each range.
+//! Formats a latency histogram as text.
 
 use hdrhistogram::Histogram;
 
 use super::print::grouped;
 
-/// Upper ends of the ranges, milliseconds.
+/// The upper bounds of the buckets.
 const RANGES_MS: [u64; 13] = [1, 2, 5, 10, 20, 50, 100, 200, 300, 500, 1_000, 2_000, 5_000];
-/// Length of the longest bar.
+/// The length of the longest bar.
 const WIDTH: f64 = 40.0;
 
-/// Lines of range, count and a bar whose length is the logarithm of the count, so that the few long waits
-/// are seen beside the many short ones.
+/// Formats one line per bucket. Bars are logarithmic, so that rare slow requests remain visible.
 pub(super) fn distribution(waits_us: &Histogram<u64>) -> String {
-    let mut lines = vec!["     wait    requests".to_owned()];
+    let mut lines = vec!["  latency    requests".to_owned()];
     let most = ranges(waits_us).iter().map(|(_, count)| *count).max();
     let most = (most.unwrap_or(0) as f64 + 1.0).log10();
     for (name, count) in ranges(waits_us) {

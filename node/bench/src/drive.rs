@@ -1,5 +1,4 @@
-//! Sends the operations of a kind of work, at a pace, from as many clients as wanted, and notes what came of
-//! each. Comes after `pace`; what is noted goes to `seen` and to the work itself.
+//! Sends a workload's operations from concurrent clients and records each outcome.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -17,22 +16,20 @@ use super::servers::Servers;
 use super::work::{Operation, Work};
 use crate::traffic::{Client, Connection};
 
-/// How long one operation may take before it counts as failed.
+/// The time after which an operation counts as failed.
 const DEADLINE: Duration = Duration::from_secs(30);
-/// Clients that connect at a time: fewer than a node lets wait.
+/// The number of concurrent connection attempts. It stays below a node's listen backlog.
 const CONNECTING: usize = 64;
-/// How long a client waits before it connects again.
+/// The delay before a client reconnects.
 const RECONNECT: Duration = Duration::from_millis(20);
 
-/// Work under way: over all rounds no operation's number comes twice.
+/// A running workload. Operation numbers are unique across all rounds.
 pub(super) struct Job<W> {
-    /// What is done.
     pub work: W,
     next: AtomicU64,
 }
 
 impl<W: Work> Job<W> {
-    /// Nothing done yet.
     pub(super) fn new(work: W) -> Arc<Job<W>> {
         Arc::new(Job {
             work,
@@ -41,11 +38,7 @@ impl<W: Work> Job<W> {
     }
 }
 
-/// Sends until the load is done and every client has its last answer. Clients are connected before the load
-/// begins, so that no wait is one for a connection, unless it breaks.
-///
-/// # Errors
-/// A client panicked.
+/// Sends the load and waits for all responses. Clients connect first, so latencies exclude connection setup.
 pub(super) async fn drive<W: Work>(
     job: &Arc<Job<W>>,
     servers: &Servers,
@@ -62,7 +55,7 @@ pub(super) async fn drive<W: Work>(
     .await
 }
 
-/// The clients of a load, connected where they stay with one node.
+/// Creates the clients of a load. Those bound to one node are connected immediately.
 pub(super) async fn callers(nodes: &[SocketAddr], load: &Load) -> Vec<Caller> {
     let each = (0..load.clients as usize).map(|number| async move {
         let node = nodes[number % nodes.len()];
@@ -73,7 +66,7 @@ pub(super) async fn callers(nodes: &[SocketAddr], load: &Load) -> Vec<Caller> {
             }
             None => Caller::Plain {
                 node,
-                // Where it cannot be reached now, the first request tries again and says why not.
+                // On failure, the first request reconnects and reports the error.
                 connection: Connection::open(node).await.ok(),
             },
         }
@@ -81,10 +74,7 @@ pub(super) async fn callers(nodes: &[SocketAddr], load: &Load) -> Vec<Caller> {
     stream::iter(each).buffered(CONNECTING).collect().await
 }
 
-/// Sends from these clients at a pace that someone else may stop.
-///
-/// # Errors
-/// A client panicked.
+/// Sends from `callers` at a pace that another task can stop.
 pub(super) async fn drive_at<W: Work>(
     pace: Arc<Pace>,
     job: Arc<Job<W>>,
@@ -144,25 +134,24 @@ async fn client<W: Work>(
     }
 }
 
-/// What came of an operation.
+/// The outcome of an operation.
 enum Came {
     Done(Bytes),
-    /// Nothing was done; when to try again.
+    /// Not applied. Contains the `Retry-After` delay.
     Refused(Option<Duration>),
-    /// Done or not.
+    /// May or may not have been applied.
     Unknown(String),
 }
 
-/// How a client sends.
+/// A client and its retry strategy.
 pub(super) enum Caller {
-    /// Once, to one node.
+    /// Sends each request once, to one node.
     Plain {
-        /// The node.
         node: SocketAddr,
-        /// To it, while it lasts.
+        /// `None` after a connection failure.
         connection: Option<Connection>,
     },
-    /// Until a node answers, with an idempotency key.
+    /// Retries on other nodes with an idempotency key.
     Careful(Client),
 }
 

@@ -1,10 +1,8 @@
-//! `troupe bench`: the project's own load generator. It starts nodes as processes of their own (several on a
-//! real NATS server), sends durable work over HTTP from this process, and prints rates, waits, and what one
-//! operation costs in CPU time, flushes and bytes. What was done is read back, and a run that lost something
-//! fails. The load generator shares the machine, and what it takes is printed too.
+//! The load generator behind `troupe bench`.
 //!
-//! Before it comes the command line, which parses the arguments and prints; after it, processes of the same binary.
-//! It knows a node by its interface only.
+//! It starts nodes as child processes, sends work over HTTP, and reports throughput, latency, and the CPU time, flushes
+//! and bytes per operation. Every run reads its results back and fails if an operation was lost or applied twice.
+//! Measurements come from `/proc`, so it runs only on Linux.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod arguments;
@@ -41,28 +39,32 @@ use work::fan_in::FanIn;
 use work::mixed::Mixed;
 use work::workflow::{Steps, Workflows};
 
-/// What one kind of work came to.
+/// The results of one benchmark.
 type Found = (Vec<Row>, Vec<Figure>);
 
-/// How results are printed.
+/// The functions that print results.
 #[derive(Clone, Copy)]
 pub struct Output {
-    /// Prints one text, or several lines.
+    /// Prints a string, which may span several lines.
     pub line: fn(&str),
     /// Prints rows under a heading.
     pub table: fn(&[&str], Vec<Vec<String>>),
 }
 
-/// Runs the benchmark and prints what it found.
+/// Runs the benchmarks and prints the results.
 ///
 /// # Errors
-/// The nodes cannot be started, no operation succeeds, or something was lost or done twice.
+/// Fails if the system is not Linux, the nodes cannot start, no operation succeeds, or one was lost or applied twice.
 pub fn run(arguments: &BenchArguments, output: Output) -> LocalBoxFuture<'_, anyhow::Result<()>> {
     Box::pin(run_all(arguments, output))
 }
 
 async fn run_all(arguments: &BenchArguments, output: Output) -> anyhow::Result<()> {
-    // Read first: a name that is wrong should not cost minutes.
+    anyhow::ensure!(
+        cfg!(target_os = "linux"),
+        "`troupe bench` requires Linux, because it reads resource usage from /proc"
+    );
+    // Read the baseline first, so that a wrong path fails before minutes of measurement.
     let other = arguments.compare.as_deref().map(Report::read);
     let other = other.transpose()?;
     if let Some(folder) = &arguments.secrets {
@@ -94,7 +96,7 @@ async fn run_all(arguments: &BenchArguments, output: Output) -> anyhow::Result<(
     print::print(&report, arguments.output, output)
 }
 
-/// Measures all work on clusters of one size; work that does not harm nodes shares them.
+/// Runs all benchmarks for one cluster size. Those that leave the nodes intact share a cluster.
 async fn measure(
     arguments: &BenchArguments,
     output: Output,
@@ -109,7 +111,7 @@ async fn measure(
             Work::Start => of_figures(start::start(arguments, nodes).await?),
             Work::Restart => of_figures(start::restart(arguments, nodes).await?),
             Work::Shards => of_rows(curves::shards(arguments, nodes).await?),
-            // What is idle, lost or killed has done nothing else before.
+            // These benchmarks need a fresh cluster.
             Work::Idle => {
                 let servers = Servers::start(&settings).await?;
                 let figures = start::idle(&servers, arguments).await?;
@@ -164,7 +166,7 @@ fn of_figures(figures: Vec<Figure>) -> Found {
     (Vec::new(), figures)
 }
 
-/// Measures work on nodes that run.
+/// Runs a benchmark on an existing cluster.
 async fn on_servers(
     servers: &Servers,
     arguments: &BenchArguments,

@@ -1,5 +1,4 @@
-//! The machine that was measured, so that a saved result says what it is worth: cores, kernel, and how long
-//! one flush takes, which is what every durable operation waits for at least once.
+//! Describes the benchmark machine: cores, kernel and flush time, which is the lower bound for every durable operation.
 
 use std::fs::OpenOptions;
 use std::os::unix::fs::FileExt;
@@ -10,33 +9,30 @@ use anyhow::Context;
 use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize};
 
-/// Flushes that are timed.
+/// The number of timed flushes.
 const FLUSHES: u64 = 200;
-/// Bytes written before each.
+/// The number of bytes written before each flush.
 const BLOCK: usize = 4096;
 
-/// Where something was measured.
+/// The machine and build on which results were measured.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Machine {
-    /// Version of `troupe`.
+    /// The version of `troupe`.
     pub version: String,
-    /// Whether it was built with optimisations.
+    /// Whether the binary was built with optimisations.
     pub optimised: bool,
-    /// Cores.
+    /// The number of cores.
     pub cores: usize,
-    /// Kernel.
+    /// The kernel version.
     pub kernel: String,
-    /// The median time of one flush (4 KiB in place, `fdatasync`), milliseconds.
+    /// The median flush time (4 KiB overwrite, `fdatasync`).
     pub flush_ms: f64,
-    /// The same at 99 in 100.
+    /// The 99th percentile of the flush time.
     pub flush_p99_ms: f64,
 }
 
 impl Machine {
-    /// Looks at this machine, and at the disk of a folder.
-    ///
-    /// # Errors
-    /// Nothing can be written there.
+    /// Inspects this machine and times flushes in `data`, or in the temporary directory.
     pub(super) fn look(data: Option<&Path>) -> anyhow::Result<Machine> {
         let kernel = std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
         let flushes_us = flushes_us(data.unwrap_or(&std::env::temp_dir()))?;
@@ -51,7 +47,7 @@ impl Machine {
         })
     }
 
-    /// One line for people.
+    /// Formats the description as one line.
     pub(super) fn line(&self) -> String {
         let build = if self.optimised {
             ""
@@ -59,16 +55,16 @@ impl Machine {
             " built without optimisations"
         };
         format!(
-            "troupe {}{build}; {} cores, {}; a flush takes {:.2} ms, {:.2} ms at 99 in 100",
+            "troupe {}{build}; {} cores, {}; flush p50 {:.2} ms, p99 {:.2} ms",
             self.version, self.cores, self.kernel, self.flush_ms, self.flush_p99_ms
         )
     }
 }
 
-/// Times flushes of one block of a preallocated file.
+/// Times flushes of single blocks in a preallocated file.
 fn flushes_us(folder: &Path) -> anyhow::Result<Histogram<u64>> {
     let folder = tempfile::tempdir_in(folder)
-        .with_context(|| format!("cannot write in `{}`", folder.display()))?;
+        .with_context(|| format!("cannot write to `{}`", folder.display()))?;
     let file = OpenOptions::new()
         .create_new(true)
         .write(true)

@@ -1,5 +1,4 @@
-//! What operations cost: CPU time and written bytes of processes from the kernel, flushes from the nodes'
-//! metrics, and how busy something else kept the machine meanwhile.
+//! Measures resource usage: CPU time and written bytes from `/proc`, and flushes from the nodes' metrics.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -10,10 +9,10 @@ use anyhow::Context;
 use super::report::OperationCosts;
 use super::servers::Servers;
 
-/// What the kernel counts CPU time in, on every platform that we build for (USER_HZ).
+/// The unit of CPU times in `/proc` (`USER_HZ`), on all supported architectures.
 const TICK: Duration = Duration::from_millis(10);
 
-/// Costs up to a moment.
+/// A snapshot of cumulative resource usage.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Costs {
     at: Instant,
@@ -24,28 +23,25 @@ pub(super) struct Costs {
     flushes: u64,
 }
 
-/// Costs of a period.
+/// The resource usage of a period.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Spent {
-    /// How long it was.
+    /// The length of the period.
     pub took: Duration,
     /// CPU time of the nodes and of NATS.
     pub node_cpu: Duration,
     /// CPU time of this process.
     pub load_cpu: Duration,
-    /// CPU time of everything on the machine.
+    /// CPU time of all processes.
     pub machine_cpu: Duration,
-    /// Bytes that the nodes had written to their disks.
+    /// Bytes that the nodes wrote to disk.
     pub written_bytes: u64,
     /// Flushes of the nodes' logs.
     pub flushes: u64,
 }
 
 impl Costs {
-    /// Costs up to now.
-    ///
-    /// # Errors
-    /// A node does not answer, or is gone.
+    /// Takes a snapshot. Fails if a node is unreachable.
     pub(super) async fn now(servers: &Servers) -> anyhow::Result<Costs> {
         let flushes = servers.flushes().await?;
         let (mut node_cpu, mut written_bytes) = (Duration::ZERO, 0);
@@ -63,10 +59,7 @@ impl Costs {
         })
     }
 
-    /// Costs since then.
-    ///
-    /// # Errors
-    /// As for [`Costs::now`].
+    /// Returns the usage since this snapshot.
     pub(super) async fn spent(self, servers: &Servers) -> anyhow::Result<Spent> {
         let now = Costs::now(servers).await?;
         Ok(Spent {
@@ -81,7 +74,7 @@ impl Costs {
 }
 
 impl Spent {
-    /// What each of `count` operations cost.
+    /// Divides the usage by `count` operations.
     pub(super) fn of_each(&self, count: f64) -> OperationCosts {
         OperationCosts {
             node_cpu_us: self.node_cpu.as_secs_f64() * 1e6 / count,
@@ -91,7 +84,7 @@ impl Spent {
         }
     }
 
-    /// Cores that neither the nodes nor the load generator kept busy, but something did.
+    /// Returns the average number of cores used by processes other than the nodes and the load generator.
     pub(super) fn other_cores(&self) -> f64 {
         let other = self
             .machine_cpu
@@ -101,11 +94,11 @@ impl Spent {
     }
 }
 
-/// User and system time of a process, from `/proc`.
+/// Returns the user and system time of a process.
 fn cpu(process: &str) -> anyhow::Result<Duration> {
     let path = format!("/proc/{process}/stat");
     let text = std::fs::read_to_string(&path).with_context(|| format!("cannot read {path}"))?;
-    // The second field is the program's name in brackets and may hold blanks.
+    // The second field is the program name in parentheses, which may contain spaces.
     let (_, fields) = text
         .rsplit_once(')')
         .context("a stat line has a name in brackets")?;
@@ -121,14 +114,14 @@ fn cpu(process: &str) -> anyhow::Result<Duration> {
     Ok(TICK * (user + system))
 }
 
-/// User and system time of everything, from `/proc/stat`.
+/// Returns the busy time of all cores.
 fn machine_cpu() -> anyhow::Result<Duration> {
     let text = std::fs::read_to_string("/proc/stat").context("cannot read /proc/stat")?;
     let line = text.lines().next().unwrap_or("");
     Ok(TICK * busy_ticks(line).context("/proc/stat begins with CPU times")?)
 }
 
-/// Ticks of a line `cpu user nice system idle iowait irq softirq steal …` that were neither idle nor waiting.
+/// Sums the ticks of a line `cpu user nice system idle iowait irq softirq steal …`, except idle and iowait.
 fn busy_ticks(line: &str) -> Option<u32> {
     let ticks: Vec<u64> = line
         .split_whitespace()
@@ -140,7 +133,7 @@ fn busy_ticks(line: &str) -> Option<u32> {
     u32::try_from(busy).ok()
 }
 
-/// Bytes that a process had written to a disk, from `/proc`.
+/// Returns the bytes that a process has written to disk.
 fn written(process: u32) -> anyhow::Result<u64> {
     let path = format!("/proc/{process}/io");
     let text = std::fs::read_to_string(&path).with_context(|| format!("cannot read {path}"))?;
@@ -150,10 +143,7 @@ fn written(process: u32) -> anyhow::Result<u64> {
     Ok(line.context("write_bytes is there")?.trim().parse()?)
 }
 
-/// Resident memory of a process, bytes.
-///
-/// # Errors
-/// It is gone.
+/// Returns the resident memory of a process.
 pub(super) fn resident_bytes(process: u32) -> anyhow::Result<u64> {
     let path = format!("/proc/{process}/status");
     let text = std::fs::read_to_string(&path).with_context(|| format!("cannot read {path}"))?;
@@ -165,17 +155,14 @@ pub(super) fn resident_bytes(process: u32) -> anyhow::Result<u64> {
     Ok(kib * 1024)
 }
 
-/// Bytes that a folder's files take on their disk.
-///
-/// # Errors
-/// It cannot be read.
+/// Returns the disk space that a directory's files occupy.
 pub(super) fn stored_bytes(folder: &Path) -> anyhow::Result<u64> {
     let mut sum = 0;
     for entry in
         std::fs::read_dir(folder).with_context(|| format!("cannot read `{}`", folder.display()))?
     {
         let Ok(entry) = entry.and_then(|entry| Ok((entry.path(), entry.metadata()?))) else {
-            // Nodes remove files while this reads.
+            // Nodes delete files concurrently.
             continue;
         };
         sum += match entry.1.is_dir() {

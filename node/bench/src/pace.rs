@@ -1,5 +1,4 @@
-//! When clients send: as soon as they have an answer (a closed loop), or when requests are due (an open
-//! one). Comes before `drive`, which sends.
+//! Decides when clients send: after each response (closed loop) or at a fixed rate (open loop).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -9,27 +8,26 @@ use tokio::sync::Semaphore;
 
 use super::schedule::Schedule;
 
-/// The shortest sleep between two releases: below it a thread only burns what the nodes need.
+/// The minimum sleep between releases. Shorter sleeps would take CPU time from the nodes.
 const RELEASE_EVERY: Duration = Duration::from_micros(200);
 
-/// How long and how densely to send.
+/// The shape of a load.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Load {
-    /// Clients, each with one request at a time.
+    /// The number of clients, each with one request in flight.
     pub clients: u32,
-    /// Requests a second of all clients together; none: as fast as they are answered.
+    /// The total requests per second, or `None` for a closed loop.
     pub rate: Option<u64>,
-    /// For how long.
+    /// The duration.
     pub length: Duration,
-    /// At most how many requests.
+    /// The maximum number of requests.
     pub count: Option<u64>,
-    /// Clients go on to the next node, with the same idempotency key, when one has not answered for so long;
-    /// none: a failure is a failure.
+    /// The time after which a client retries on the next node with the same idempotency key. `None` disables retries.
     pub careful: Option<Duration>,
 }
 
 impl Load {
-    /// Clients that send as fast as they are answered, for so long.
+    /// Creates a closed-loop load.
     pub(super) fn closed(clients: u32, length: Duration) -> Load {
         Load {
             clients,
@@ -41,11 +39,11 @@ impl Load {
     }
 }
 
-/// What clients ask before each request.
+/// The pacer that clients wait on before each request.
 pub(super) struct Pace {
     until: Instant,
     taken: AtomicU64,
-    /// Requests of an open loop that clients have got.
+    /// The number of open-loop requests handed to clients.
     handed: AtomicU64,
     total: u64,
     stopped: AtomicBool,
@@ -53,7 +51,6 @@ pub(super) struct Pace {
 }
 
 impl Pace {
-    /// Begins now.
     pub(super) fn start(load: &Load) -> Arc<Pace> {
         let start = Instant::now();
         let open = load
@@ -69,13 +66,13 @@ impl Pace {
         });
         if pace.open.is_some() {
             let pace = Arc::clone(&pace);
-            // A thread of its own: the runtime's timers are a millisecond coarse.
+            // A dedicated thread, because Tokio's timers have only millisecond resolution.
             std::thread::spawn(move || pace.release());
         }
         pace
     }
 
-    /// When the next request is due, once it is; none at the end.
+    /// Waits until the next request is due and returns its due time, or `None` when the load is over.
     pub(super) async fn next(&self) -> Option<Instant> {
         let number = self.taken.fetch_add(1, Ordering::Relaxed);
         if number >= self.total || self.is_stopped() {
@@ -89,13 +86,13 @@ impl Pace {
         if due >= self.until {
             return None;
         }
-        // Closed at the end, when whoever still waits has nothing to send any more.
+        // The semaphore is closed when the load is over.
         released.acquire().await.ok()?.forget();
         self.handed.fetch_add(1, Ordering::Relaxed);
         Some(due)
     }
 
-    /// Ends before its time.
+    /// Ends the load early.
     pub(super) fn stop(&self) {
         self.stopped.store(true, Ordering::Relaxed);
     }
@@ -104,12 +101,12 @@ impl Pace {
         self.stopped.load(Ordering::Relaxed)
     }
 
-    /// Whether requests are due whether or not those before are answered.
+    /// Returns whether this is an open loop.
     pub(super) fn is_open(&self) -> bool {
         self.open.is_some()
     }
 
-    /// Requests that were due and that no client was free for; none where this was stopped.
+    /// Returns the number of due requests for which no client was free. It is zero after `stop`.
     pub(super) fn unsent(&self) -> u64 {
         if self.is_stopped() {
             return 0;
@@ -141,8 +138,8 @@ impl Pace {
         self.end_when_taken(count);
     }
 
-    /// What was due in time may be sent for a second more; then whatever is left stays unsent. A client that was given a
-    /// permit gets none if the semaphore is closed before it looks.
+    /// Allows up to a second for due requests to be sent, then closes the semaphore. Closing earlier would also fail
+    /// clients that have been granted a permit but not yet polled.
     fn end_when_taken(&self, count: u64) {
         let Some((_, released)) = &self.open else {
             return;
@@ -185,7 +182,7 @@ mod tests {
     async fn a_request_that_had_to_wait_for_a_client_is_due_when_it_was() {
         let pace = Pace::start(&open(100, Duration::from_millis(100)));
         let first = pace.next().await.unwrap();
-        // The only client is held up; what it sends next was due meanwhile.
+        // Stall the only client while its next request becomes due.
         tokio::time::sleep(Duration::from_millis(60)).await;
         let second = pace.next().await.unwrap();
         assert_eq!(second - first, Duration::from_millis(10));

@@ -1,5 +1,5 @@
-//! A picture of waits over time, as SVG: the longest and the median wait of the requests that were due at
-//! each moment, on a logarithmic scale, with a line for each thing that happened. Readable in light and dark.
+//! Draws median and maximum latency over time as an SVG chart, with a logarithmic scale, event markers and dark mode
+//! support.
 
 use std::fmt::Write as _;
 
@@ -26,18 +26,18 @@ text { font: 12px system-ui, sans-serif; fill: var(--ink); }
 .back { stroke: var(--back); stroke-dasharray: 1 3; }
 ";
 
-/// Something that happened.
+/// An event marker.
 #[derive(Clone, Debug)]
 pub(super) struct Mark {
-    /// Seconds since the beginning.
+    /// Seconds since the start.
     pub at_s: f64,
-    /// The words that are drawn.
+    /// The label.
     pub text: String,
-    /// Whether a node was lost, rather than came back.
+    /// Whether this is a fault rather than a recovery.
     pub is_loss: bool,
 }
 
-/// The axes of a picture.
+/// The ranges of the chart's axes.
 struct Axes {
     seconds: f64,
     low_ms: f64,
@@ -70,7 +70,7 @@ impl Axes {
     }
 }
 
-/// Draws waits over time, with marks.
+/// Returns the chart as SVG.
 pub(super) fn picture(title: &str, points: &[Point], marks: &[Mark]) -> String {
     let axes = Axes::of(points, marks);
     let mut svg = format!(
@@ -134,7 +134,7 @@ fn grid(svg: &mut String, axes: &Axes) {
 }
 
 fn draw_marks(svg: &mut String, axes: &Axes, marks: &[Mark]) {
-    // Beyond some number the texts would only cover each other; the lines say enough.
+    // Omit the labels if there are so many that they would overlap.
     let with_text = marks.len() <= 16;
     for (number, mark) in marks.iter().enumerate() {
         let class = if mark.is_loss { "loss" } else { "back" };
@@ -155,7 +155,7 @@ fn draw_marks(svg: &mut String, axes: &Axes, marks: &[Mark]) {
     }
 }
 
-/// A wait as an axis says it.
+/// Formats a latency as an axis label.
 fn wait(ms: f64) -> String {
     if ms >= 1000.0 {
         format!("{:.0} s", ms / 1000.0)
@@ -166,7 +166,7 @@ fn wait(ms: f64) -> String {
     }
 }
 
-/// Seconds between two numbers of the axis, so that there are at most a dozen.
+/// Returns the tick interval in seconds that gives at most twelve ticks.
 fn step(seconds: f64) -> f64 {
     let steps = [1.0, 2.0, 5.0, 10.0, 20.0, 30.0, 60.0, 120.0, 300.0];
     let fits = steps.into_iter().find(|step| seconds / step <= 12.0);
@@ -216,9 +216,9 @@ mod tests {
         assert!(axes.y(700.0) < axes.y(2.0) && axes.x(2.0) > axes.x(1.0));
         assert_eq!(axes.y(0.1), HEIGHT - BOTTOM);
         assert_eq!(axes.y(1000.0), TOP);
-        // One decade is as high as another.
+        // All decades have the same height.
         assert!(((axes.y(1.0) - axes.y(10.0)) - (axes.y(10.0) - axes.y(100.0))).abs() < 1e-9);
-        // What is below the scale stays on it.
+        // Values below the scale are clamped.
         assert_eq!(axes.y(0.0), axes.y(0.1));
     }
 

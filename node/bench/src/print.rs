@@ -1,13 +1,9 @@
-//! Results as tables: for people, and as Markdown for documents.
+//! Prints results as text tables, Markdown or JSON.
 
 use super::report::{Figure, Report, Row};
 use crate::Output;
 use crate::arguments::Form;
 
-/// Prints a report in the form that was asked for.
-///
-/// # Errors
-/// It has no JSON form.
 pub(super) fn print(report: &Report, form: Form, output: Output) -> anyhow::Result<()> {
     if form == Form::Json {
         (output.line)(&serde_json::to_string_pretty(report)?);
@@ -29,7 +25,7 @@ pub(super) fn print(report: &Report, form: Form, output: Output) -> anyhow::Resu
         let mut heading = heading.to_vec();
         let compared = report.figures.iter().any(|figure| figure.ratio.is_some());
         if compared {
-            heading.push("× then");
+            heading.push("× baseline");
         }
         let figures = report.figures.iter();
         table(
@@ -62,7 +58,7 @@ fn markdown<T: AsRef<str>>(cells: &[T]) -> String {
     format!("| {} |", cells.join(" | "))
 }
 
-/// Columns that have something to say in at least one row.
+/// The optional columns that have a value in at least one row.
 struct Shown {
     rate: bool,
     refused: bool,
@@ -83,9 +79,9 @@ fn shown(report: &Report) -> Shown {
 fn heading(report: &Report) -> Vec<&'static str> {
     let shown = shown(report);
     let mut heading = vec!["work", "nodes", "shards", "clients"];
-    heading.extend(shown.rate.then_some("due a second"));
+    heading.extend(shown.rate.then_some("target/s"));
     heading.extend([
-        "a second",
+        "ops/s",
         "p50 ms",
         "p95 ms",
         "p99 ms",
@@ -183,7 +179,7 @@ fn times(ratio: f64) -> String {
     }
 }
 
-/// A whole number with a comma between thousands.
+/// Rounds to an integer and adds thousands separators.
 pub(super) fn grouped(number: f64) -> String {
     let digits = format!("{:.0}", number.abs());
     let mut text = String::new();

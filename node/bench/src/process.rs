@@ -1,4 +1,4 @@
-//! Child processes of the benchmark: nodes and NATS. They end with it, also when it fails.
+//! Manages the benchmark's child processes, the nodes and NATS. They are killed on drop.
 
 use std::net::{IpAddr, TcpListener};
 use std::path::Path;
@@ -12,48 +12,34 @@ pub(super) struct Process(Child);
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // It may have ended by itself.
+        // It may have exited already.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
 }
 
 impl Process {
-    /// Starts it.
-    ///
-    /// # Errors
-    /// The program is not there or cannot be run.
     pub(super) fn start(command: &mut Command) -> std::io::Result<Process> {
         Ok(Process(command.stdin(Stdio::null()).spawn()?))
     }
 
-    /// Its id.
     pub(super) fn id(&self) -> u32 {
         self.0.id()
     }
 
-    /// Ends it as a power cut would, and waits until it is gone.
-    ///
-    /// # Errors
-    /// The kernel refuses.
+    /// Sends `SIGKILL` and waits for the process to exit.
     pub(super) fn kill(&mut self) -> anyhow::Result<()> {
         self.0.kill().context("cannot kill a node")?;
         self.0.wait()?;
         Ok(())
     }
 
-    /// Says how it ended, where it has.
-    ///
-    /// # Errors
-    /// The kernel refuses.
+    /// Returns the exit status, if the process has exited.
     pub(super) fn ended(&mut self) -> anyhow::Result<Option<String>> {
         Ok(self.0.try_wait()?.map(|status| status.to_string()))
     }
 
     /// Sends a signal, such as `libc::SIGSTOP`.
-    ///
-    /// # Errors
-    /// The kernel refuses.
     pub(super) fn signal(&self, signal: libc::c_int) -> anyhow::Result<()> {
         let process = i32::try_from(self.0.id())?;
         // SAFETY: `kill` takes two integers; the process is our child and was not waited for.
@@ -66,29 +52,22 @@ impl Process {
         Ok(())
     }
 
-    /// Waits for its end.
-    ///
-    /// # Errors
-    /// The kernel refuses.
+    /// Waits for the process to exit.
     pub(super) fn wait(&mut self) -> anyhow::Result<()> {
         self.0.wait()?;
         Ok(())
     }
 }
 
-/// A NATS server, which can be lost and come back where it was.
+/// A NATS server that can be killed and restarted on the same address.
 pub(super) struct Nats {
-    /// Where it is.
     pub url: String,
     command: Command,
     process: Process,
 }
 
 impl Nats {
-    /// Starts one at an address; in a machine of that network where there is one.
-    ///
-    /// # Errors
-    /// There is no such program.
+    /// Starts a server on a free port of `address`, inside a network namespace if one is given.
     pub(super) fn start(
         binary: Option<&Path>,
         address: IpAddr,
@@ -105,8 +84,8 @@ impl Nats {
         command.stdout(Stdio::null()).stderr(Stdio::null());
         let process = Process::start(&mut command).with_context(|| {
             format!(
-                "cannot start `{}`: several nodes need a NATS server; name one with --nats, or measure one \
-                 node with --nodes 1",
+                "cannot start `{}`; several nodes require a NATS server, so pass its path with --nats, or use \
+                 --nodes 1",
                 binary.display()
             )
         })?;
@@ -117,33 +96,24 @@ impl Nats {
         })
     }
 
-    /// The id of its process.
+    /// Returns the process id.
     pub(super) fn id(&self) -> u32 {
         self.process.id()
     }
 
-    /// Ends it at once.
-    ///
-    /// # Errors
-    /// The kernel refuses.
     pub(super) fn kill(&mut self) -> anyhow::Result<()> {
         self.process.kill()
     }
 
-    /// Starts it again, where it was.
-    ///
-    /// # Errors
-    /// It cannot be run.
+    /// Restarts the server on the same address.
     pub(super) fn restart(&mut self) -> anyhow::Result<()> {
-        self.process = Process::start(&mut self.command).context("cannot start the bus again")?;
+        self.process =
+            Process::start(&mut self.command).context("cannot restart the NATS server")?;
         Ok(())
     }
 }
 
-/// A port that was free a moment ago.
-///
-/// # Errors
-/// There is none.
+/// Returns a port that is currently free.
 pub(super) fn free_port() -> anyhow::Result<u16> {
     Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?.port())
 }

@@ -1,5 +1,4 @@
-//! What is going on, on standard error: a line that is written over on a terminal, and a line for each round
-//! everywhere.
+//! Prints progress to standard error: a live bar on a terminal, and one line per round.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -11,24 +10,24 @@ use super::print::grouped;
 use super::report::Row;
 use super::seen::Seen;
 
-/// How often the line changes.
+/// The refresh interval of the bar.
 const EVERY: Duration = Duration::from_millis(250);
 
-/// A line that shows a measurement while it runs; it goes when this is dropped.
+/// A progress bar that is cleared on drop.
 pub(super) struct Progress {
     bar: ProgressBar,
     task: JoinHandle<()>,
 }
 
 impl Progress {
-    /// Follows what clients see.
+    /// Starts a bar that shows the statistics in `stats`.
     pub(super) fn of(title: String, length: Duration, seen: &Arc<Seen>) -> Progress {
         let bar = bar(length);
         let task = tokio::spawn(follow(bar.clone(), title, Arc::clone(seen)));
         Progress { bar, task }
     }
 
-    /// Prints a line above it.
+    /// Prints a line above the bar.
     pub(super) fn note(&self, text: &str) {
         self.bar.suspend(|| note(text));
     }
@@ -64,7 +63,7 @@ async fn follow(bar: ProgressBar, title: String, seen: Arc<Seen>) {
         let p99 = seen.waits().from_due_us.value_at_quantile(0.99) as f64 / 1000.0;
         bar.set_position(u64::try_from((now - start).as_millis()).unwrap_or(u64::MAX));
         bar.set_message(format!(
-            "{title}: {} a second, 99 in 100 within {p99:.1} ms, {} refused, {} failed",
+            "{title}: {} ops/s, p99 {p99:.1} ms, {} rejected, {} failed",
             grouped(rate),
             grouped(seen.refusals().0 as f64),
             grouped(seen.failures() as f64),
@@ -72,18 +71,18 @@ async fn follow(bar: ProgressBar, title: String, seen: Arc<Seen>) {
     }
 }
 
-/// Says something that is known now.
+/// Prints a progress message.
 pub(super) fn note(text: &str) {
     eprintln!("{text}");
 }
 
-/// Says what one round came to.
+/// Prints the result of one round.
 pub(super) fn round(row: &Row, number: u32) {
     let waits = row
         .waits_ms
         .map(|waits| format!(", p50 {:.2} ms, p99 {:.2} ms", waits.p50, waits.p99));
     note(&format!(
-        "{}, {} node(s), {} clients, round {number}: {} a second{}",
+        "{}, {} node(s), {} clients, round {number}: {} ops/s{}",
         row.work,
         row.nodes,
         row.clients,

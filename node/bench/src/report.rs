@@ -1,5 +1,4 @@
-//! What a run found: rows of work, single figures, the machine. Kept as JSON by `--save`, printed by `print`,
-//! compared by `compare`.
+//! The results of a benchmark run, in the JSON format of `--save`.
 
 use std::path::Path;
 
@@ -9,78 +8,78 @@ use serde::{Deserialize, Serialize};
 
 use super::machine::Machine;
 
-/// Everything that one run found.
+/// All results of one run.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Report {
-    /// Where it was measured, and with which version.
+    /// The machine and version that were measured.
     pub machine: Machine,
-    /// Work under load.
+    /// The results of workloads under load.
     pub rows: Vec<Row>,
-    /// What is one number.
+    /// The results that are single numbers.
     pub figures: Vec<Figure>,
 }
 
-/// A kind of work under one load: the median round.
+/// The median round of one workload under one load.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Row {
-    /// What one operation is.
+    /// The name of the operation.
     pub work: String,
-    /// Nodes of the cluster.
+    /// The number of nodes.
     pub nodes: u32,
-    /// Its shards.
+    /// The number of shards.
     #[serde(default)]
     pub shards: u32,
-    /// Whether its nodes were connected directly.
+    /// Whether the nodes used direct connections.
     #[serde(default)]
     pub direct: bool,
-    /// Concurrent clients or tokens.
+    /// The number of concurrent clients or tokens.
     pub clients: u32,
-    /// Operations that were due each second; none where clients waited for their answers.
+    /// The target operations per second, or `None` for a closed loop.
     #[serde(default)]
     pub rate: Option<u64>,
-    /// Operations done each second.
+    /// The completed operations per second.
     pub per_second: f64,
-    /// How long they waited; none where operations have no wait of their own.
+    /// The latencies, or `None` if no client waits for an operation.
     #[serde(default)]
     pub waits_ms: Option<Waits>,
-    /// What one cost; none where nodes were lost, whose costs are gone with them.
+    /// The cost per operation, or `None` if nodes were killed and their counters lost.
     #[serde(default)]
     pub costs: Option<OperationCosts>,
-    /// Cores that something else kept busy meanwhile; none where nodes were lost.
+    /// The cores used by other processes, or `None` if nodes were killed.
     #[serde(default)]
     pub other_cores: Option<f64>,
-    /// Operations that were refused because too much was waiting.
+    /// The number of operations rejected because of overload.
     #[serde(default)]
     pub refused: u64,
-    /// Operations that failed.
+    /// The number of failed operations.
     #[serde(default)]
     pub failed: u64,
-    /// Operations that were due and that no client was free for.
+    /// The number of due operations for which no client was free.
     #[serde(default)]
     pub unsent: u64,
-    /// How it compares to what `--compare` named.
+    /// The ratios to the `--compare` baseline.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ratio: Option<Ratio>,
 }
 
-/// Waits, milliseconds: so many in a hundred were at most so long.
+/// Latency percentiles in milliseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Waits {
     /// The median.
     pub p50: f64,
-    /// 95 in 100.
+    /// The 95th percentile.
     pub p95: f64,
-    /// 99 in 100.
+    /// The 99th percentile.
     pub p99: f64,
-    /// 999 in 1000.
+    /// The 99.9th percentile.
     #[serde(default)]
     pub p999: f64,
-    /// The longest.
+    /// The maximum.
     pub max: f64,
 }
 
 impl Waits {
-    /// From microseconds.
+    /// Computes the percentiles of a histogram in microseconds.
     #[must_use]
     pub fn of(waits_us: &Histogram<u64>) -> Waits {
         let at = |quantile: f64| waits_us.value_at_quantile(quantile) as f64 / 1000.0;
@@ -94,60 +93,57 @@ impl Waits {
     }
 }
 
-/// What one operation cost.
+/// The cost of one operation.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct OperationCosts {
-    /// CPU time of all nodes and the bus, microseconds.
+    /// CPU time of all nodes and the bus, in microseconds.
     pub node_cpu_us: f64,
-    /// CPU time of the load generator, microseconds.
+    /// CPU time of the load generator, in microseconds.
     pub load_cpu_us: f64,
     /// Flushes of all nodes' logs.
     pub flushes: f64,
-    /// Bytes that all nodes had written to their disks, in any file.
+    /// Bytes that all nodes wrote to disk.
     #[serde(default)]
     pub written_bytes: f64,
 }
 
-/// This run divided by the other: above 1 is more than there.
+/// The results of this run divided by those of the baseline.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Ratio {
-    /// Of the rate.
+    /// The ratio of throughput.
     pub per_second: Option<f64>,
-    /// Of the median wait.
+    /// The ratio of median latency.
     pub p50: Option<f64>,
-    /// Of the wait at 99 in 100.
+    /// The ratio of p99 latency.
     pub p99: Option<f64>,
-    /// Of the nodes' CPU time per operation.
+    /// The ratio of node CPU time per operation.
     pub node_cpu: Option<f64>,
 }
 
-/// One number, the median of several runs.
+/// A single number, measured in one or more runs.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Figure {
-    /// What it is.
+    /// The name of the figure.
     pub what: String,
-    /// Nodes of the cluster.
+    /// The number of nodes.
     pub nodes: u32,
     /// The median.
     pub value: f64,
-    /// Its unit.
+    /// The unit.
     pub unit: String,
-    /// The lowest.
+    /// The minimum.
     pub low: f64,
-    /// The highest.
+    /// The maximum.
     pub high: f64,
-    /// Of how many.
+    /// The number of runs.
     pub runs: u32,
-    /// The value divided by the one that `--compare` named has.
+    /// The value divided by that of the `--compare` baseline.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ratio: Option<f64>,
 }
 
 impl Figure {
-    /// The median of values.
-    ///
-    /// # Errors
-    /// There are none.
+    /// Summarizes `values`. Fails if there are none.
     pub(super) fn of(
         what: impl Into<String>,
         nodes: u32,
@@ -158,7 +154,7 @@ impl Figure {
         let mut values = values.to_vec();
         values.sort_by(f64::total_cmp);
         let middle = values.get(values.len() / 2);
-        let value = *middle.with_context(|| format!("{what}: there is nothing to measure"))?;
+        let value = *middle.with_context(|| format!("{what}: no measurements"))?;
         Ok(Figure {
             what,
             nodes,
@@ -172,43 +168,31 @@ impl Figure {
     }
 }
 
-/// The round with the median rate.
-///
-/// # Errors
-/// There is none.
+/// Returns the round with the median throughput.
 pub(super) fn median(mut rounds: Vec<Row>) -> anyhow::Result<Row> {
     rounds.sort_by(|a, b| a.per_second.total_cmp(&b.per_second));
     let middle = rounds.len() / 2;
-    anyhow::ensure!(
-        middle < rounds.len(),
-        "--rounds is 0: there is nothing to measure"
-    );
+    anyhow::ensure!(middle < rounds.len(), "--rounds must be at least 1");
     Ok(rounds.swap_remove(middle))
 }
 
 impl Report {
-    /// Reads what `--save` wrote.
-    ///
-    /// # Errors
-    /// It cannot be read, or is something else.
+    /// Reads a report written by `--save`.
     pub(super) fn read(path: &Path) -> anyhow::Result<Report> {
         let shown = path.display();
         let text =
             std::fs::read_to_string(path).with_context(|| format!("cannot read `{shown}`"))?;
         serde_json::from_str(&text)
-            .with_context(|| format!("`{shown}` is not what `troupe bench --save` writes"))
+            .with_context(|| format!("`{shown}` is not a report from `troupe bench --save`"))
     }
 
-    /// Keeps it in a file.
-    ///
-    /// # Errors
-    /// It cannot be written.
+    /// Writes the report as JSON.
     pub(super) fn save(&self, path: &Path) -> anyhow::Result<()> {
         let text = serde_json::to_string_pretty(self)? + "\n";
         std::fs::write(path, text).with_context(|| format!("cannot write `{}`", path.display()))
     }
 
-    /// Takes what another run found behind its own.
+    /// Appends the results of a benchmark.
     pub(super) fn extend(&mut self, rows: Vec<Row>, figures: Vec<Figure>) {
         self.rows.extend(rows);
         self.figures.extend(figures);

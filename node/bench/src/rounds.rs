@@ -1,5 +1,4 @@
-//! Measures work: rounds of the same load, each with its costs, and the median of them; at the end what was
-//! done is read back.
+//! Measures a workload in repeated rounds and verifies its results.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,13 +14,10 @@ use super::seen::Seen;
 use super::servers::Servers;
 use super::work::Work;
 
-/// The load before the first round, which makes workers and opens files; it is not measured.
+/// The duration of the unmeasured load that creates instances and opens files.
 const WARM_UP: Duration = Duration::from_secs(1);
 
-/// Installs the scripts of some work and lets it run for a moment.
-///
-/// # Errors
-/// They are refused, or nothing can be done.
+/// Deploys a workload's scripts and warms it up.
 pub(super) async fn prepare<W: Work>(servers: &Servers, work: W) -> anyhow::Result<Arc<Job<W>>> {
     servers.deploy(&work.scripts()).await?;
     let job = Job::new(work);
@@ -30,10 +26,7 @@ pub(super) async fn prepare<W: Work>(servers: &Servers, work: W) -> anyhow::Resu
     Ok(job)
 }
 
-/// The median of so many rounds.
-///
-/// # Errors
-/// Nothing succeeds, or a node is gone.
+/// Runs `rounds` rounds and returns the median.
 pub(super) async fn measure<W: Work>(
     servers: &Servers,
     job: &Arc<Job<W>>,
@@ -49,10 +42,7 @@ pub(super) async fn measure<W: Work>(
     median(rows)
 }
 
-/// One round, and what its clients saw.
-///
-/// # Errors
-/// As for [`measure`].
+/// Runs one round and returns its row and client statistics.
 pub(super) async fn round<W: Work>(
     servers: &Servers,
     job: &Arc<Job<W>>,
@@ -62,10 +52,7 @@ pub(super) async fn round<W: Work>(
     Ok((row, seen))
 }
 
-/// One round with something that goes on beside it, which may end the round; and what came of that.
-///
-/// # Errors
-/// As for [`measure`], and as for what goes on beside it.
+/// Runs one round concurrently with `beside`, which can end the round by stopping the pace.
 pub(super) async fn round_beside<W: Work, T>(
     servers: &Servers,
     job: &Arc<Job<W>>,
@@ -92,12 +79,12 @@ pub(super) async fn round_beside<W: Work, T>(
     let count = seen.count() as f64;
     ensure!(
         count > 0.0,
-        "not one {} succeeded: {}",
+        "no {} succeeded: {}",
         job.work.name(),
-        seen.first_failure().unwrap_or("all were refused")
+        seen.first_failure().unwrap_or("all requests were rejected")
     );
     if let Some(why) = seen.first_failure() {
-        progress::note(&format!("{} failed, the first: {why}", seen.failures()));
+        progress::note(&format!("{} failed; first error: {why}", seen.failures()));
     }
     let row = Row {
         per_second: count / spent.took.saturating_sub(job.work.meant()).as_secs_f64(),
@@ -109,7 +96,7 @@ pub(super) async fn round_beside<W: Work, T>(
     Ok((row, seen, beside))
 }
 
-/// What is known of a row without its costs.
+/// Builds a row without throughput, latencies or costs.
 pub(super) fn row<W: Work>(servers: &Servers, job: &Job<W>, load: &Load, seen: &Seen) -> Row {
     Row {
         work: job.work.name(),
@@ -125,10 +112,7 @@ pub(super) fn row<W: Work>(servers: &Servers, job: &Job<W>, load: &Load, seen: &
     }
 }
 
-/// Reads back what was done and says so.
-///
-/// # Errors
-/// Something was lost or done twice.
+/// Verifies that no operation was lost or applied twice, and prints the result.
 pub(super) async fn check<W: Work>(servers: &Servers, job: &Job<W>) -> anyhow::Result<()> {
     let found = job.work.check(servers).await?;
     progress::note(&format!("{}: checked: {found}", job.work.name()));

@@ -1,9 +1,8 @@
-//! When requests of an open loop are due. A request that is late, because those before it were not answered
-//! in time, still counts its wait from here: that is what corrects for coordinated omission.
+//! Computes the due times of open-loop requests. Measuring latency from the due time corrects for coordinated omission.
 
 use std::time::{Duration, Instant};
 
-/// A constant rate from a moment on.
+/// A constant request rate.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Schedule {
     start: Instant,
@@ -11,7 +10,7 @@ pub(super) struct Schedule {
 }
 
 impl Schedule {
-    /// So many a second, the first at once.
+    /// Creates a schedule whose first request is due at `start`.
     pub(super) fn new(start: Instant, per_second: u64) -> Schedule {
         Schedule {
             start,
@@ -19,13 +18,13 @@ impl Schedule {
         }
     }
 
-    /// When the request of that number is due; the first is 0.
+    /// Returns the due time of request `number`, counting from 0.
     pub(super) fn due(&self, number: u64) -> Instant {
         let nanos = u128::from(number) * 1_000_000_000 / u128::from(self.per_second);
         self.start + Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX))
     }
 
-    /// How many are due by a moment.
+    /// Returns the number of requests that are due by `now`.
     pub(super) fn due_by(&self, now: Instant) -> u64 {
         let Some(elapsed) = now.checked_duration_since(self.start) else {
             return 0;
@@ -33,7 +32,7 @@ impl Schedule {
         self.count_within(elapsed) + 1
     }
 
-    /// How many are due in a period after the first.
+    /// Returns the number of requests, after the first, that are due within `length`.
     fn count_within(&self, length: Duration) -> u64 {
         let count = length.as_nanos() * u128::from(self.per_second) / 1_000_000_000;
         u64::try_from(count).unwrap_or(u64::MAX - 1)
@@ -50,7 +49,7 @@ mod tests {
         let schedule = Schedule::new(start, 3);
         assert_eq!(schedule.due(0), start);
         assert_eq!(schedule.due(1), start + Duration::from_nanos(333_333_333));
-        // Thirds of a nanosecond do not add up to a lost request.
+        // Rounding errors do not accumulate.
         assert_eq!(
             schedule.due(3_000_000),
             start + Duration::from_secs(1_000_000)
@@ -64,7 +63,7 @@ mod tests {
             let schedule = Schedule::new(start, per_second);
             for number in [1, 2, 10, 12_345] {
                 let due = schedule.due(number);
-                // A nanosecond covers what rounding to whole ones leaves.
+                // Due times are rounded to whole nanoseconds.
                 let just = Duration::from_nanos(1);
                 assert_eq!(schedule.due_by(due + just), number + 1, "{per_second}");
                 assert_eq!(schedule.due_by(due - just), number, "{per_second}");

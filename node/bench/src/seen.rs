@@ -1,5 +1,4 @@
-//! What clients saw: waits in histograms, refusals, failures, and where asked for how waits were over time.
-//! Filled by `drive` from many tasks; read while it fills by the progress bar, and whole at the end.
+//! Collects latencies, rejections and failures from concurrent clients.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
@@ -9,32 +8,30 @@ use hdrhistogram::Histogram;
 
 use super::series::Series;
 
-/// Parts that clients are spread over, so that they seldom wait for each other here.
+/// The number of histogram stripes, which reduces lock contention between clients.
 const LANES: usize = 16;
-/// Significant digits of waits.
+/// The significant digits of the histograms.
 const DIGITS: u8 = 3;
 
-/// One request, done.
+/// The timing of one request.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Request {
-    /// The client that sent it.
+    /// The index of the client.
     pub client: usize,
-    /// When it was due.
     pub due: Instant,
-    /// When it was sent.
     pub sent: Instant,
-    /// What of its time was meant: a timer's delay. Not part of its wait.
+    /// The intended part of its duration, such as a timer's delay, which does not count as latency.
     pub meant: Duration,
 }
 
-/// Waits of done requests, microseconds.
+/// Latency histograms in microseconds.
 #[derive(Clone, Debug)]
 pub(super) struct Waits {
-    /// From the moment at which each was due.
+    /// Successful requests, measured from their due time.
     pub from_due_us: Histogram<u64>,
-    /// From the moment at which each was sent.
+    /// Successful requests, measured from their send time.
     pub from_sent_us: Histogram<u64>,
-    /// Those of requests that were refused, from the moment at which each was sent.
+    /// Rejected requests, measured from their send time.
     pub refused_us: Histogram<u64>,
 }
 
@@ -49,14 +46,14 @@ impl Waits {
     }
 
     fn add(&mut self, other: &Waits) {
-        let sum = "histograms that grow take each other";
+        let sum = "auto-resizing histograms can be added";
         self.from_due_us.add(&other.from_due_us).expect(sum);
         self.from_sent_us.add(&other.from_sent_us).expect(sum);
         self.refused_us.add(&other.refused_us).expect(sum);
     }
 }
 
-/// What all clients of a measurement saw.
+/// The statistics of all clients in one measurement.
 pub(super) struct Seen {
     lanes: [Mutex<Waits>; LANES],
     done: AtomicU64,
@@ -69,7 +66,6 @@ pub(super) struct Seen {
 }
 
 impl Seen {
-    /// Nothing yet.
     pub(super) fn new() -> Seen {
         Seen {
             lanes: std::array::from_fn(|_| Mutex::new(Waits::new())),
@@ -83,7 +79,7 @@ impl Seen {
         }
     }
 
-    /// Nothing yet; waits will be kept over time as well.
+    /// Creates statistics that also record latency over time.
     pub(super) fn over_time() -> Seen {
         Seen {
             series: Some(Mutex::new(Series::new(Instant::now()))),
@@ -91,12 +87,12 @@ impl Seen {
         }
     }
 
-    /// A request was done now.
+    /// Records a successful request.
     pub(super) fn done(&self, request: &Request) {
         let now = Instant::now();
         let of = |since: Instant| microseconds((now - since).saturating_sub(request.meant));
         let mut lane = locked(&self.lanes[request.client % LANES]);
-        // Histograms grow as they must: no wait is too long for them.
+        // Recording cannot fail, because the histograms resize automatically.
         let _ = lane.from_due_us.record(of(request.due));
         let _ = lane.from_sent_us.record(of(request.sent));
         drop(lane);
@@ -106,7 +102,7 @@ impl Seen {
         }
     }
 
-    /// A request was refused: too much is waiting. `has_time`: it was told when to try again.
+    /// Records a request that was rejected because of overload. `has_time` is whether the response had `Retry-After`.
     pub(super) fn refused(&self, request: &Request, has_time: bool) {
         let mut lane = locked(&self.lanes[request.client % LANES]);
         let _ = lane.refused_us.record(microseconds(request.sent.elapsed()));
@@ -117,44 +113,41 @@ impl Seen {
         }
     }
 
-    /// A request failed, or was answered with what it should not have been.
+    /// Records a failed request or a wrong response.
     pub(super) fn failed(&self, why: impl FnOnce() -> String) {
         self.failed.fetch_add(1, Ordering::Relaxed);
         self.first_failure.get_or_init(why);
     }
 
-    /// So many requests were due and never sent.
+    /// Records requests that were due but never sent.
     pub(super) fn add_unsent(&self, count: u64) {
         self.unsent.fetch_add(count, Ordering::Relaxed);
     }
 
-    /// Requests done so far.
+    /// Returns the number of successful requests.
     pub(super) fn count(&self) -> u64 {
         self.done.load(Ordering::Relaxed)
     }
 
-    /// Requests refused so far, and how many of them without a time to try again.
+    /// Returns the number of rejections, and how many of them lacked `Retry-After`.
     pub(super) fn refusals(&self) -> (u64, u64) {
         let of = |count: &AtomicU64| count.load(Ordering::Relaxed);
         (of(&self.refused), of(&self.refused_without_time))
     }
 
-    /// Requests that failed so far.
     pub(super) fn failures(&self) -> u64 {
         self.failed.load(Ordering::Relaxed)
     }
 
-    /// Requests that were due and not sent.
     pub(super) fn unsent(&self) -> u64 {
         self.unsent.load(Ordering::Relaxed)
     }
 
-    /// Why the first failed.
     pub(super) fn first_failure(&self) -> Option<&str> {
         self.first_failure.get().map(String::as_str)
     }
 
-    /// All waits so far.
+    /// Returns the merged latency histograms.
     pub(super) fn waits(&self) -> Waits {
         let mut all = Waits::new();
         for lane in &self.lanes {
@@ -163,14 +156,14 @@ impl Seen {
         all
     }
 
-    /// Waits over time, where they are kept.
+    /// Returns latency over time, if it is recorded.
     pub(super) fn series(&self) -> Option<Series> {
         self.series.as_ref().map(|series| locked(series).clone())
     }
 }
 
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // A task that panicked while it held the lock ends the benchmark elsewhere.
+    // A panic while holding the lock fails the benchmark when its task is joined.
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -200,7 +193,7 @@ mod tests {
         let waits = seen.waits();
         let (due, sent) = (waits.from_due_us.max(), waits.from_sent_us.max());
         assert!(due >= 400_000 && sent >= 100_000, "{due} {sent}");
-        // Both end at the same moment, whenever that was; three digits are kept.
+        // Both latencies end at the same instant and have three significant digits.
         let apart = (due - sent) as f64;
         assert!(
             (apart - 300_000.0).abs() <= 0.002 * due as f64,

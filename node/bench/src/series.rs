@@ -1,44 +1,40 @@
-//! Waits over time: for a picture, by the moment at which each request was due, and for the longest wait of
-//! a period, by the moment at which it was answered.
+//! Records latency over time: by due time for the chart, and by response time for the maximum of a period.
 
 use std::time::{Duration, Instant};
 
 use hdrhistogram::Histogram;
 
-/// Length of one step of time.
+/// The length of one time bucket.
 pub(super) const STEP: Duration = Duration::from_millis(50);
 
-/// Requests of one step.
+/// The requests of one time bucket.
 #[derive(Clone, Debug)]
 struct Step {
-    /// Waits of those that were due in it, microseconds.
+    /// The latencies of requests that were due in it.
     due_us: Histogram<u64>,
-    /// The longest wait of those that were answered in it, microseconds.
+    /// The maximum latency of requests that completed in it.
     longest_us: u64,
-    /// How many were answered in it.
+    /// The number of requests that completed in it.
     answered: u64,
 }
 
-/// Waits over time.
+/// Latency over time.
 #[derive(Clone, Debug)]
 pub(super) struct Series {
     start: Instant,
     steps: Vec<Step>,
 }
 
-/// What a step looks like.
+/// A data point of the chart.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Point {
-    /// Seconds since the beginning.
+    /// Seconds since the start.
     pub at_s: f64,
-    /// The median wait, milliseconds.
     pub median_ms: f64,
-    /// The longest wait, milliseconds.
     pub longest_ms: f64,
 }
 
 impl Series {
-    /// Begins at a moment.
     pub(super) fn new(start: Instant) -> Series {
         Series {
             start,
@@ -46,7 +42,7 @@ impl Series {
         }
     }
 
-    /// A request was due then and answered now.
+    /// Records a request.
     pub(super) fn add(&mut self, due: Instant, answered: Instant) {
         let wait_us = u64::try_from((answered - due).as_micros()).unwrap_or(u64::MAX);
         let _ = self.step(due).due_us.record(wait_us);
@@ -72,18 +68,18 @@ impl Series {
         usize::try_from(since.as_millis() / STEP.as_millis()).unwrap_or(usize::MAX)
     }
 
-    /// Seconds since the beginning.
+    /// Converts an instant to seconds since the start.
     pub(super) fn seconds(&self, at: Instant) -> f64 {
         at.saturating_duration_since(self.start).as_secs_f64()
     }
 
-    /// The longest wait that ended between two moments, milliseconds.
+    /// Returns the maximum latency of the requests that completed between `from` and `to`.
     pub(super) fn longest_ms(&self, from: Instant, to: Instant) -> f64 {
         let longest = self.between(from, to).iter().map(|step| step.longest_us);
         longest.max().unwrap_or(0) as f64 / 1000.0
     }
 
-    /// The fewest answers that any half a second between two moments had, as a rate a second.
+    /// Returns the lowest throughput per second of any half-second window between `from` and `to`.
     pub(super) fn lowest_rate(&self, from: Instant, to: Instant) -> f64 {
         const WINDOW: usize = 10;
         let steps = self.between(from, to);
@@ -101,7 +97,7 @@ impl Series {
         &self.steps[start..end]
     }
 
-    /// Each step in which requests were due.
+    /// Returns a point for each bucket in which requests were due.
     pub(super) fn points(&self) -> Vec<Point> {
         let steps = self.steps.iter().enumerate();
         let some = steps.filter(|(_, step)| !step.due_us.is_empty());

@@ -1,5 +1,4 @@
-//! The measured nodes: processes of this same binary with folders of their own, and for a cluster a real
-//! NATS server.
+//! Runs the cluster under test: child processes of this binary and, for several nodes, a NATS server.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -15,41 +14,41 @@ use serde_json::json;
 use tempfile::TempDir;
 
 use super::process::{Nats, Process, free_port};
-use super::work::adds::COUNTER;
-use super::work::{Operation, Script};
 use crate::arguments::BenchArguments;
 use crate::traffic::{Client, Connection};
 
-/// How long nodes may take to be ready; a million workers are restored within it.
+/// The timeout for nodes to become ready. It suffices to load a million instances.
 const READY_WITHIN: Duration = Duration::from_secs(60);
-/// How often the end of something is looked for.
 const LOOK_EVERY: Duration = Duration::from_millis(2);
-/// The machine of the bus, where machines are simulated by namespaces; the nodes' follow.
+/// The simulated machine of the bus. The nodes use the following numbers.
 const BUS_MACHINE: u8 = 0;
-/// The counter of the first add.
-const FIRST: &str = "/v1/workers/Counter/instances/first";
+/// The counter that receives the first add.
+pub(super) const FIRST: &str = "/v1/workers/Counter/instances/first";
 
-/// What to start.
+/// The script of the counters.
+pub(crate) const COUNTER: Script = ("counter.js", include_str!("workers/counter.js"));
+
+/// A script's file name and source.
+pub(super) type Script = (&'static str, &'static str);
+
+/// The configuration of the cluster.
 #[derive(Clone, Debug)]
 pub(super) struct Settings {
-    /// Nodes.
     pub nodes: u32,
-    /// Shards.
     pub shards: u32,
-    /// Whether the nodes of a cluster connect to each other directly.
+    /// Whether nodes use direct connections.
     pub direct: bool,
-    /// Whether bus and nodes have machines of their own, whose network can be cut.
+    /// Whether the bus and each node run in their own network namespace.
     pub apart: bool,
-    /// The folder that closes them.
+    /// The secrets directory.
     pub secrets: Option<PathBuf>,
-    /// The NATS server's binary; none: the one on PATH.
+    /// The NATS server binary, or `None` to search `PATH`.
     pub nats: Option<PathBuf>,
-    /// Where to make the folder of their data; none: the system's temporary folder.
+    /// The parent of the data directories, or `None` for the temporary directory.
     pub data: Option<PathBuf>,
 }
 
 impl Settings {
-    /// So many nodes, the rest as the arguments say.
     pub(super) fn new(arguments: &BenchArguments, nodes: u32) -> Settings {
         Settings {
             nodes,
@@ -63,31 +62,27 @@ impl Settings {
     }
 }
 
-/// Running nodes.
+/// A running cluster.
 pub(super) struct Servers {
-    /// What was started.
     pub settings: Settings,
     nodes: Vec<Process>,
     nats: Option<Nats>,
-    /// Where they serve HTTP.
+    /// The HTTP addresses of the nodes.
     pub addresses: Vec<SocketAddr>,
-    /// From the start of the processes to the first add that was acknowledged.
+    /// The time from process start to the first acknowledged add.
     pub first_add_after: Duration,
     folder: TempDir,
-    // After the processes in it: it goes when they are gone.
+    // Declared last, so that it is dropped after the processes inside it.
     network: Option<Network>,
 }
 
 impl Servers {
-    /// Starts nodes and makes the first add.
-    ///
-    /// # Errors
-    /// They cannot be started or do not serve in time.
+    /// Starts the cluster, deploys the counter script and sends the first add.
     pub(super) async fn start(settings: &Settings) -> anyhow::Result<Servers> {
         let folder = match &settings.data {
             Some(data) => tempfile::tempdir_in(data)
-                .with_context(|| format!("cannot make a folder in `{}`", data.display()))?,
-            None => tempfile::tempdir().context("cannot make a temporary folder")?,
+                .with_context(|| format!("cannot create a directory in `{}`", data.display()))?,
+            None => tempfile::tempdir().context("cannot create a temporary directory")?,
         };
         let network = match settings.apart {
             true => Some(make_network(settings.nodes)?),
@@ -126,7 +121,7 @@ impl Servers {
         Ok(servers)
     }
 
-    /// Starts the node at a place, with the folder and the address that it has there.
+    /// Starts a node on its assigned data directory and address.
     fn spawn(&self, place: usize) -> anyhow::Result<Process> {
         let name = Servers::name(place);
         let data = self.data(place);
@@ -156,44 +151,36 @@ impl Servers {
         Process::start(&mut command).context("cannot start a node")
     }
 
-    /// Where the node at a place keeps its data.
+    /// Returns a node's data directory.
     pub(super) fn data(&self, place: usize) -> PathBuf {
         self.folder.path().join(Servers::name(place))
     }
 
-    /// The name of the node at a place.
     pub(super) fn name(place: usize) -> String {
         format!("node-{}", place + 1)
     }
 
-    /// Kills a node as a power cut would end its process.
-    ///
-    /// # Errors
-    /// The kernel refuses.
+    /// Kills a node with `SIGKILL`.
     pub(super) fn kill(&mut self, place: usize) -> anyhow::Result<()> {
         self.nodes[place].kill()
     }
 
-    /// Sends a node a signal.
-    ///
-    /// # Errors
-    /// The kernel refuses.
     pub(super) fn signal(&self, place: usize, signal: libc::c_int) -> anyhow::Result<()> {
         self.nodes[place].signal(signal)
     }
 
-    /// Cuts a node off from the bus and from the other nodes, or mends that: what it sends (`out`), and what is sent to
-    /// it (`back`). Clients reach it all the while.
-    ///
-    /// # Errors
-    /// The nodes have no machines of their own, or the network cannot be changed.
+    /// Cuts or heals a node's links to the bus and the other nodes, for outgoing (`out`) and incoming (`back`) packets.
+    /// Clients can always reach the node.
     pub(super) fn cut_off(
         &self,
         place: usize,
         (out, back): (bool, bool),
         cut: bool,
     ) -> anyhow::Result<()> {
-        let network = self.network.as_ref().context("nodes share a machine")?;
+        let network = self
+            .network
+            .as_ref()
+            .context("the nodes do not run in network namespaces")?;
         let change = if cut { Network::cut } else { Network::mend };
         let own = machine(place);
         let others = (0..=machine(self.nodes.len() - 1)).filter(|other| *other != own);
@@ -208,18 +195,12 @@ impl Servers {
         Ok(())
     }
 
-    /// The server of the bus.
-    ///
-    /// # Errors
-    /// A single node has none.
+    /// Returns the NATS server. Fails for a single node, which has none.
     pub(super) fn bus(&mut self) -> anyhow::Result<&mut Nats> {
         self.nats.as_mut().context("a single node has no bus")
     }
 
-    /// Starts a killed node again, and waits until it serves. Returns how long that took.
-    ///
-    /// # Errors
-    /// It does not in time.
+    /// Restarts a killed node and returns the time until it is ready.
     pub(super) async fn restart(&mut self, place: usize) -> anyhow::Result<Duration> {
         let start = Instant::now();
         self.nodes[place] = self.spawn(place)?;
@@ -236,7 +217,7 @@ impl Servers {
                 }
                 for node in &mut self.nodes {
                     if let Some(status) = node.ended()? {
-                        bail!("a node ended while it was starting: {status}");
+                        bail!("a node exited during startup: {status}");
                     }
                 }
                 tokio::time::sleep(LOOK_EVERY).await;
@@ -245,19 +226,12 @@ impl Servers {
         Ok(())
     }
 
-    /// Installs scripts.
-    ///
-    /// # Errors
-    /// They are refused.
     pub(super) async fn deploy(&self, scripts: &[Script]) -> anyhow::Result<()> {
         let client = self.client(0).patient();
         install(client, scripts, None).await.map(drop)
     }
 
-    /// Installs a script and gives it to the running instances of its workers; says what became of them.
-    ///
-    /// # Errors
-    /// It is refused, or they take too long.
+    /// Deploys a script and migrates the running instances to it.
     pub(super) async fn migrate(
         &self,
         script: Script,
@@ -269,10 +243,7 @@ impl Servers {
         Ok(installed.migrated)
     }
 
-    /// One add to a counter of its own, through the node at a place.
-    ///
-    /// # Errors
-    /// It is refused.
+    /// Sends one add through a node, to a counter that no workload adds to.
     pub(super) async fn first_add(&self, place: usize) -> anyhow::Result<()> {
         let add = json!({ "type": "ADD", "amount": 1 });
         let mut client = Client::new(vec![self.addresses[place]], 0);
@@ -281,48 +252,33 @@ impl Servers {
             .await?;
         ensure!(
             reply.status.is_success(),
-            "the first add was refused: {}",
+            "the first add was rejected: {}",
             reply.status
         );
         Ok(())
     }
 
-    /// A read of the counter of the first add.
-    pub(super) fn read_first() -> Operation {
-        Operation {
-            method: Method::GET,
-            path: FIRST.to_owned(),
-            body: Bytes::new(),
-        }
-    }
-
-    /// A client; each number begins with another node.
+    /// Creates a client of all nodes. `number` selects the node that it tries first.
     pub(super) fn client(&self, number: usize) -> Client {
         Client::new(self.addresses.clone(), number)
     }
 
-    /// The cluster as a node sees it.
-    ///
-    /// # Errors
-    /// No node answers.
+    /// Fetches the cluster status.
     pub(super) async fn view(&self) -> anyhow::Result<ClusterView> {
         self.client(0).get("/v1/cluster").await
     }
 
-    /// Process ids of the nodes.
+    /// Returns the process ids of the nodes.
     pub(super) fn node_processes(&self) -> impl Iterator<Item = u32> + '_ {
         self.nodes.iter().map(Process::id)
     }
 
-    /// Process ids of the nodes and of their NATS server.
+    /// Returns the process ids of the nodes and the NATS server.
     pub(super) fn processes(&self) -> impl Iterator<Item = u32> + '_ {
         self.node_processes().chain(self.nats.iter().map(Nats::id))
     }
 
-    /// Flushes of all nodes' logs so far, from their metrics.
-    ///
-    /// # Errors
-    /// A node does not answer.
+    /// Returns the total number of log flushes from the nodes' metrics.
     pub(super) async fn flushes(&self) -> anyhow::Result<u64> {
         let mut sum = 0;
         for address in &self.addresses {
@@ -342,10 +298,7 @@ impl Servers {
         Ok(sum)
     }
 
-    /// Ends the nodes as a user would, with a signal.
-    ///
-    /// # Errors
-    /// The kernel refuses.
+    /// Stops the nodes gracefully with `SIGTERM`.
     pub(super) fn stop(mut self) -> anyhow::Result<()> {
         for node in &mut self.nodes {
             node.signal(libc::SIGTERM)?;
@@ -372,23 +325,23 @@ async fn install(
         migrate,
     };
     let installed = client.ask("/v1/programs", &request).await;
-    installed.context("the workers were not deployed")
+    installed.context("cannot deploy the benchmark scripts")
 }
 
 fn make_network(nodes: u32) -> anyhow::Result<Network> {
-    let machines = u8::try_from(nodes + 1).context("so many machines are too many")?;
+    let machines = u8::try_from(nodes + 1).context("too many nodes for the simulated network")?;
     let network = Network::new(machines);
     network.context(
-        "a network that can be cut needs namespaces; `--fault kill`, `pause` and `bus` do not",
+        "partition faults require network namespaces; `--fault kill`, `pause` and `bus` do not",
     )
 }
 
-/// The machine of the node at a place.
+/// Returns the simulated machine of a node.
 fn machine(place: usize) -> u8 {
     u8::try_from(place).map_or(u8::MAX, |place| place + BUS_MACHINE + 1)
 }
 
-/// Where a machine is.
+/// Returns the IP address of a machine, which is loopback without a simulated network.
 fn host(network: Option<&Network>, machine: u8) -> IpAddr {
     let address = network.map(|network| network.address(machine));
     IpAddr::V4(address.unwrap_or(Ipv4Addr::LOCALHOST))

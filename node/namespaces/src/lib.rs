@@ -1,9 +1,8 @@
-//! A small network inside this machine, for what has to be cut: machines that are network namespaces of Linux,
-//! each with an address on one bridge, which this process has an address on too. Processes are started in them,
-//! and what one machine sends another can be made to vanish, in one direction or in both. Before it come the
-//! benchmark and the end-to-end tests. Guarantees: packets that are cut vanish silently, as on a broken switch;
-//! this process reaches every machine whatever is cut between them; everything is gone with the value, and what a
-//! process left that was killed goes with the next network. Left to others: the processes.
+//! A virtual network of Linux network namespaces, for partition tests and benchmarks.
+//!
+//! Each simulated machine is a namespace attached to one bridge. Traffic between two machines can be dropped silently,
+//! in one or both directions, while the calling process can still reach all of them. Dropping a [`Network`] removes its
+//! namespaces. Those of a killed process are removed when the next network is created.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 use std::io::ErrorKind;
@@ -12,36 +11,36 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 
-/// What names of links and namespaces begin with; then come the process, a number, and the machine.
+/// The prefix of link and namespace names. It is followed by the process id, network number and machine number.
 const PREFIX: &str = "tn";
-/// A hardware address that no machine has: a bridge passes on what is sent to it, and nobody takes it.
+/// An unused MAC address. Frames sent to it are forwarded by the bridge but never received.
 const NOBODY: &str = "02:00:00:00:00:01";
-/// Subnets to choose from, in the block that is set aside for measurements of networks (RFC 2544).
+/// The number of /24 subnets in the benchmarking block 198.18.0.0/15 (RFC 2544).
 const SUBNETS: u32 = 512;
 
-/// Networks that this process has made.
+/// The number of networks that this process has created.
 static MADE: AtomicU32 = AtomicU32::new(0);
 
-/// Why there is no such network, or why it could not be changed.
+/// An error in creating or changing a network.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The tool is not installed.
-    #[error("there is no `ip` (iproute2) on this machine")]
+    /// The `ip` command is not installed.
+    #[error("network namespaces require Linux and the `ip` command (iproute2)")]
     Missing,
-    /// The tool refused.
-    #[error("`ip {command}` failed, which needs root on Linux: {said}")]
+    /// The `ip` command failed.
+    #[error("`ip {command}` failed (it requires root on Linux): {said}")]
     Refused {
-        /// Its arguments.
+        /// The arguments of the command.
         command: String,
-        /// What it wrote, or how it ended.
+        /// The command's error output or exit status.
         said: String,
     },
     /// Every subnet is in use.
-    #[error("all networks in 198.18.0.0/15 are in use on this machine")]
+    #[error("all subnets of 198.18.0.0/15 are in use on this machine")]
     NoSubnet,
 }
 
-/// Machines on a bridge.
+/// A set of simulated machines on one bridge.
 #[derive(Debug)]
 pub struct Network {
     name: String,
@@ -50,10 +49,10 @@ pub struct Network {
 }
 
 impl Network {
-    /// Makes so many machines, numbered from 0.
+    /// Creates a network of machines numbered from 0.
     ///
     /// # Errors
-    /// This machine does not allow it: no root, no `ip`, not Linux.
+    /// Fails without Linux, root privileges or the `ip` command.
     pub fn new(machines: u8) -> Result<Network, Error> {
         sweep();
         let number = MADE.fetch_add(1, Ordering::Relaxed);
@@ -69,7 +68,7 @@ impl Network {
 
     fn make(&self) -> Result<(), Error> {
         let host = &self.name;
-        // The bridge has a namespace too: this machine's packet filter would have a say about what passes it.
+        // The bridge has its own namespace, so that the host's packet filter does not apply to it.
         let switch = self.switch();
         ip(&format!("netns add {switch}"))?;
         ip(&format!("-n {switch} link add bridge type bridge"))?;
@@ -94,13 +93,13 @@ impl Network {
         Ok(())
     }
 
-    /// The address of this process on the bridge.
+    /// Returns the address of the calling process on the bridge.
     #[must_use]
     pub fn host(&self) -> Ipv4Addr {
         self.at(1)
     }
 
-    /// The address of a machine.
+    /// Returns the address of a machine.
     #[must_use]
     pub fn address(&self, machine: u8) -> Ipv4Addr {
         self.at(machine + 2)
@@ -111,7 +110,7 @@ impl Network {
         Ipv4Addr::new(a, b, c, last)
     }
 
-    /// The command as it runs in a machine. The process that it starts is the program itself, not a parent of it.
+    /// Wraps a command to run on a machine. The spawned process is the program itself, so signals reach it directly.
     #[must_use]
     pub fn inside(&self, machine: u8, command: &Command) -> Command {
         let mut inside = Command::new("ip");
@@ -128,10 +127,10 @@ impl Network {
         inside
     }
 
-    /// From now on nothing arrives of what `from` sends to `to`.
+    /// Starts dropping packets from `from` to `to`.
     ///
     /// # Errors
-    /// `ip` fails.
+    /// Fails if `ip` fails.
     pub fn cut(&self, from: u8, to: u8) -> Result<(), Error> {
         let (space, address) = (self.space(from), self.address(to));
         ip(&format!(
@@ -139,10 +138,10 @@ impl Network {
         ))
     }
 
-    /// What `from` sends to `to` arrives again.
+    /// Stops dropping packets from `from` to `to`.
     ///
     /// # Errors
-    /// `ip` fails, or nothing was cut.
+    /// Fails if `ip` fails or the link was not cut.
     pub fn mend(&self, from: u8, to: u8) -> Result<(), Error> {
         let (space, address) = (self.space(from), self.address(to));
         ip(&format!("-n {space} neigh del {address} dev eth0"))
@@ -159,7 +158,7 @@ impl Network {
 
 impl Drop for Network {
     fn drop(&mut self) {
-        // With the bridge go all links to it. What could not be made is not there.
+        // Errors are ignored, because creation may have failed partway.
         let _ = ip(&format!("link del {}", self.name));
         for space in (0..self.machines).map(|machine| self.space(machine)) {
             let _ = ip(&format!("netns del {space}"));
@@ -168,7 +167,7 @@ impl Drop for Network {
     }
 }
 
-/// A subnet of which this machine knows nothing yet.
+/// Finds a subnet to which the host has no route.
 fn free_subnet(number: u32) -> Result<[u8; 3], Error> {
     let routes = output("-4 route show")?;
     let first = std::process::id().wrapping_add(number);
@@ -178,7 +177,7 @@ fn free_subnet(number: u32) -> Result<[u8; 3], Error> {
     subnets.into_iter().find(is_free).ok_or(Error::NoSubnet)
 }
 
-/// Whether a namespace is of a process that is gone.
+/// Returns whether a namespace belongs to a process that no longer exists.
 fn is_left(name: &str) -> bool {
     let rest = name.strip_prefix(PREFIX);
     let process = rest.and_then(|rest| rest.split_once('x'));
@@ -187,7 +186,7 @@ fn is_left(name: &str) -> bool {
     })
 }
 
-/// Removes what processes left that were killed. A namespace takes its links with it.
+/// Removes the namespaces of killed processes, and with them their links.
 fn sweep() {
     let spaces = output("netns list").unwrap_or_default();
     let names = spaces
@@ -202,7 +201,7 @@ fn ip(arguments: &str) -> Result<(), Error> {
     output(arguments).map(drop)
 }
 
-/// Runs `ip`; gives what it wrote.
+/// Runs `ip` and returns its output.
 fn output(arguments: &str) -> Result<String, Error> {
     let ran = Command::new("ip")
         .args(arguments.split_whitespace())

@@ -9,15 +9,16 @@ use super::{ClientArguments, Output};
 /// `troupe backup`
 #[derive(Debug, Args)]
 #[command(after_help = "\
-All shards are cut at one consistent moment, so no message is lost or doubled by a restore. The cluster goes
-on working meanwhile. What was acknowledged before the backup began is in it.
+The backup is a consistent cut across all shards, so a restore neither loses nor duplicates messages. It contains \
+everything that was acknowledged before it started. The cluster keeps serving requests meanwhile.
 
+Examples:
   troupe backup
   troupe backup --to /backups/
   troupe backup --to bank.backup --url http://node-2:7070
   troupe restore --check bank.backup")]
 pub struct BackupArguments {
-    /// The file to write, which must not exist, or a folder for a file named after cluster and time
+    /// New file to write, or a directory in which to create a file named after the cluster and time
     #[arg(long, value_name = "FILE|DIR", default_value = ".", value_hint = ValueHint::AnyPath)]
     pub to: PathBuf,
     #[command(flatten)]
@@ -28,27 +29,28 @@ pub struct BackupArguments {
 /// `troupe restore`
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Makes a new cluster of one node, with an id of its own. Start it as any node, on the same folder; others
-join it with empty folders, and get their replicas. Nothing that still runs of the old cluster is heard by
-the new one, but on one bus only one of them can have the name: stop the old one, or give --cluster.
+Creates a single-node cluster with a new id. Start it with `troupe node` on the same data directory; other nodes join \
+with empty directories and receive replicas. The new cluster ignores nodes of the old one, but two clusters on one bus \
+cannot share a name: stop the old cluster, or pass --cluster.
 
+Examples:
   troupe restore --check bank.backup
   troupe restore bank.backup --data ./node-1
   troupe node --data ./node-1 --cluster bank --bus nats://127.0.0.1:4222")]
 pub struct RestoreArguments {
-    /// The backup
+    /// Backup file
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub file: PathBuf,
-    /// Only check that the backup is whole, and say what it holds
+    /// Verify the backup and print a summary, without restoring it
     #[arg(long)]
     pub check: bool,
-    /// Where the node is to keep its data; must not exist, or be empty
+    /// Data directory of the new node; must be empty or not exist
     #[arg(long, env = "TROUPE_DATA", value_name = "DIR", default_value = "troupe-data", value_hint = ValueHint::DirPath, value_parser = super::path())]
     pub data: PathBuf,
-    /// The name of the new cluster [default: that of the old one]
+    /// Name of the new cluster [default: the name in the backup]
     #[arg(long, env = "TROUPE_CLUSTER", value_name = "NAME")]
     pub cluster: Option<String>,
-    /// How to print what was done
+    /// Output format
     #[arg(long, short, value_enum, default_value_t = Output::Table)]
     pub output: Output,
 }

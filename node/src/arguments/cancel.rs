@@ -1,4 +1,4 @@
-//! What `troupe cancel` takes.
+//! Arguments of `troupe cancel`.
 
 use clap::Args;
 
@@ -10,19 +10,21 @@ pub struct CancelArguments {
     #[command(flatten)]
     #[allow(missing_docs)]
     pub instance: InstanceArguments,
-    /// All instances of the worker NAME, and its queued messages and starts
+    /// Apply to all instances of the named worker, and to its queued messages and starts
     #[arg(long)]
     pub all: bool,
-    /// Wait for its end, and kill it when this time is over: `30s`, `5m`. With --all the command does not wait
-    #[arg(long, value_name = "TIME", value_parser = duration_ms)]
+    /// Wait for the run to end, and kill it after this duration, such as `30s` or `5m`. With --all, the command returns
+    /// without waiting
+    #[arg(long, value_name = "DURATION", value_parser = duration_ms)]
     pub within: Option<u64>,
 }
 
-/// Reads `30s` as milliseconds.
+/// Parses a duration such as `30s` into milliseconds.
 pub(super) fn duration_ms(text: &str) -> Result<u64, String> {
     vm::options::duration_ms(text).ok_or_else(|| {
         format!(
-            "write a whole number with one of `ms`, `s`, `m`, `h`, `d`, `w`: `30s`, not `{text}`"
+            "invalid duration `{text}`; expected an integer and a unit (`ms`, `s`, `m`, `h`, `d` or `w`), such as \
+             `30s`"
         )
     })
 }

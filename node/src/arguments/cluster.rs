@@ -1,4 +1,4 @@
-//! Arguments of `troupe cluster …`: one kind for each command of `commands/cluster`.
+//! Arguments of `troupe cluster` and its subcommands.
 
 use clap::{Args, Subcommand};
 
@@ -7,32 +7,32 @@ use super::ClientArguments;
 /// `troupe cluster …`
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
-    /// Nodes and shards: who leads what, who holds what, what moves and why
+    /// Show nodes, shard leaders, replicas and moves in progress
     Status {
         #[command(flatten)]
         #[allow(missing_docs)]
         client: ClientArguments,
     },
-    /// Hand the lead of a shard to a node that holds it
+    /// Transfer leadership of a shard to a node that has a replica of it
     Transfer(TransferArguments),
-    /// Spread leads and replicas evenly, by number and by load
+    /// Balance leaders and replicas across nodes, by count and by load
     Rebalance(RebalanceArguments),
-    /// Let a node hand its leads and replicas over, and wait until it has
+    /// Move all leaders and replicas off a node
     Drain(DrainArguments),
-    /// Let a node that drains take work again
+    /// Allow a drained node to take leaders and replicas again
     Undrain(NodeNameArguments),
-    /// Forget a node that is gone for good
+    /// Remove a permanently stopped node from the cluster
     Remove(NodeNameArguments),
-    /// Show which version of what scripts mean is in force, or raise it once all nodes support it
+    /// Show the semantics version of scripts, or raise it once all nodes support a newer one
     Semantics(SemanticsArguments),
-    /// Go on from one node where most replicas are gone for good, or all differ
+    /// Recover from one node after a quorum is permanently lost or all replicas have diverged
     Recover(RecoverArguments),
 }
 
-/// Commands that concern one node.
+/// Arguments of the commands that act on one node.
 #[derive(Debug, Args)]
 pub struct NodeNameArguments {
-    /// Its name or id, as `cluster status` shows them
+    /// Node name or id, as shown by `troupe cluster status`
     pub node: String,
     #[command(flatten)]
     #[allow(missing_docs)]
@@ -42,7 +42,7 @@ pub struct NodeNameArguments {
 /// `troupe cluster semantics`
 #[derive(Debug, Args)]
 pub struct SemanticsArguments {
-    /// Put this version in force; it does not go back
+    /// Raise the semantics version to this value; it cannot be lowered again
     #[arg(long, value_name = "VERSION")]
     pub raise: Option<u32>,
     #[command(flatten)]
@@ -56,7 +56,7 @@ pub struct DrainArguments {
     #[command(flatten)]
     #[allow(missing_docs)]
     pub node: NodeNameArguments,
-    /// Only ask for it
+    /// Return without waiting for the moves to finish
     #[arg(long)]
     pub no_wait: bool,
 }
@@ -65,33 +65,32 @@ pub struct DrainArguments {
 #[derive(Debug, Args)]
 #[command(group = clap::ArgGroup::new("what").required(true).args(["shard", "all", "system"]))]
 #[command(after_help = "\
-A last resort: what only the lost nodes had is lost. A shard goes on in a new incarnation from the replica of one
-node; all that this node's log has is kept. Without --yes it only shows what would be lost. Lost nodes that
-come back later are no danger: what they hold of the old incarnation is set aside.
+This is a last resort: data that only the lost nodes had is lost. Each shard continues in a new incarnation from one \
+node's replica and keeps every entry in that node's log. Without --yes, the command only reports what would be lost. \
+If a lost node returns later, it sets its old replicas aside.
 
-After the loss of two nodes of three, with node-1 left:
-
+Example, after losing two of three nodes with node-1 surviving:
   troupe cluster recover --system --from node-1 --yes --url http://node-1:7070
   troupe cluster recover --all --from node-1
   troupe cluster recover --all --from node-1 --yes
   troupe cluster remove node-2
 
-A node that was started again meanwhile waits for the others: start it once with
-`troupe node --recover-system` in place of the first command.")]
+If the surviving node has been restarted, it waits for the others. Start it once with `troupe node --recover-system` \
+instead of running the first command.")]
 pub struct RecoverArguments {
-    /// One shard, as `cluster status` shows it
+    /// Recover this shard
     #[arg(long, value_name = "N")]
     pub shard: Option<u32>,
-    /// Every shard that the node holds and that has no quorum
+    /// Recover every shard that has no quorum and has a replica on the node
     #[arg(long)]
     pub all: bool,
-    /// The system group: members, programs, places of shards
+    /// Recover the system group, which stores members, programs and shard placement
     #[arg(long)]
     pub system: bool,
-    /// The node to go on from: name or id
+    /// Name or id of the node to recover from
     #[arg(long, value_name = "NODE")]
     pub from: String,
-    /// Do it
+    /// Perform the recovery and accept the data loss
     #[arg(long)]
     pub yes: bool,
     #[command(flatten)]
@@ -102,20 +101,20 @@ pub struct RecoverArguments {
 /// `troupe cluster transfer`
 #[derive(Debug, Args)]
 #[command(after_help = "\
-The other node goes on where this one stopped; requests wait for some milliseconds meanwhile. The lead
-stays there, also where that makes leads uneven, until the next transfer or `troupe cluster rebalance`,
-and comes back to that node after an outage.
+Requests to the shard pause for a few milliseconds during the transfer. The node remains the preferred leader, even \
+if that unbalances the cluster and even after an outage, until the next transfer or `troupe cluster rebalance`.
 
+Examples:
   troupe cluster status
   troupe cluster transfer --shard 3 --to node-2")]
 pub struct TransferArguments {
-    /// The shard, as `cluster status` shows it
+    /// Shard number, as shown by `troupe cluster status`
     #[arg(long, value_name = "N")]
     pub shard: u32,
-    /// The node that is to lead it: name or id
+    /// Name or id of the new leader
     #[arg(long, value_name = "NODE")]
     pub to: String,
-    /// Only ask for it
+    /// Return without waiting for the transfer to finish
     #[arg(long)]
     pub no_wait: bool,
     #[command(flatten)]
@@ -126,18 +125,18 @@ pub struct TransferArguments {
 /// `troupe cluster rebalance`
 #[derive(Debug, Args)]
 #[command(after_help = "\
-The cluster keeps numbers even by itself. A rebalance looks at what each shard does, too: it exchanges
-leads and replicas between nodes until none has much more to do than another, and forgets what
-`transfer` asked for. It moves two shards at a time at most, and goes on by itself when it is interrupted:
-`troupe cluster status` shows what is left.
+The cluster balances the number of leaders and replicas automatically. This command also considers the load of each \
+shard, and clears the preferences set by `troupe cluster transfer`. At most two shards move at a time. The moves \
+continue if the command is interrupted; `troupe cluster status` shows their progress.
 
+Examples:
   troupe cluster rebalance --dry-run
   troupe cluster rebalance")]
 pub struct RebalanceArguments {
-    /// Only show what would move
+    /// Print the planned moves without making them
     #[arg(long)]
     pub dry_run: bool,
-    /// Only ask for it
+    /// Return without waiting for the moves to finish
     #[arg(long)]
     pub no_wait: bool,
     #[command(flatten)]

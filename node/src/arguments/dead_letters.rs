@@ -4,18 +4,18 @@ use clap::{Args, Subcommand};
 
 use super::ClientArguments;
 
-/// The flags by which many are meant.
+/// The flags that select several dead letters.
 const WHICH: [&str; 4] = ["to", "code", "since", "before"];
 
 /// `troupe dead-letters`
 #[derive(Debug, Subcommand)]
 pub enum DeadLettersCommand {
-    /// Messages that could not be handed over, with why
+    /// List dead letters and their causes
     List {
-        /// From this number on, in each shard
+        /// Start at this number in each shard
         #[arg(long, default_value_t = 0, value_name = "N")]
         from: u64,
-        /// How many at most
+        /// Maximum number of dead letters to list
         #[arg(long, default_value_t = 100, value_name = "N")]
         limit: usize,
         #[command(flatten)]
@@ -25,18 +25,18 @@ pub enum DeadLettersCommand {
         #[allow(missing_docs)]
         client: ClientArguments,
     },
-    /// All of one: its message, and why it is there
+    /// Show the message and cause of a dead letter
     Show(DeadLetterArguments),
-    /// Send one again, or all that --to, --code, --since and --before name
+    /// Resend one dead letter, or all that match --to, --code, --since and --before
     Retry(DeadLettersArguments),
-    /// Forget one, or all that --to, --code, --since and --before name
+    /// Delete one dead letter, or all that match --to, --code, --since and --before
     Discard(DeadLettersArguments),
 }
 
-/// Commands that concern one dead letter.
+/// Arguments that identify one dead letter.
 #[derive(Debug, Args)]
 pub struct DeadLetterArguments {
-    /// `SHARD/NUMBER`, as `dead-letters list` shows it
+    /// Dead letter as `SHARD/NUMBER`, as shown by `troupe dead-letters list`
     #[arg(value_name = "LETTER", value_parser = letter)]
     pub letter: String,
     #[command(flatten)]
@@ -44,10 +44,10 @@ pub struct DeadLetterArguments {
     pub client: ClientArguments,
 }
 
-/// Commands that concern one dead letter, or many.
+/// Arguments that identify one dead letter or select several.
 #[derive(Debug, Args)]
 pub struct DeadLettersArguments {
-    /// `SHARD/NUMBER`, as `dead-letters list` shows it
+    /// Dead letter as `SHARD/NUMBER`, as shown by `troupe dead-letters list`
     #[arg(value_name = "LETTER", value_parser = letter, required_unless_present_any = WHICH, conflicts_with_all = WHICH)]
     pub letter: Option<String>,
     #[command(flatten)]
@@ -58,30 +58,30 @@ pub struct DeadLettersArguments {
     pub client: ClientArguments,
 }
 
-/// Which dead letters are meant: those for which all that is given holds.
+/// Filters for dead letters. A dead letter must match all of them.
 #[derive(Debug, Args)]
 pub struct WhichLetters {
-    /// For this worker, or this instance of it: Order, Order/17
+    /// Only messages to this worker or instance, such as Order or Order/17
     #[arg(long, value_name = "NAME[/KEY]")]
     pub to: Option<String>,
-    /// For this reason: E0330
+    /// Only dead letters with this error code, such as E0330
     #[arg(long, value_name = "CODE")]
     pub code: Option<String>,
-    /// Not older than that: 2h, or 2026-03-02T14:00:00Z
+    /// Only dead letters from this time on, such as 2h (ago) or 2026-03-02T14:00:00Z
     #[arg(long, value_name = "WHEN")]
     pub since: Option<String>,
-    /// Older than that
+    /// Only dead letters from before this time
     #[arg(long, value_name = "WHEN")]
     pub before: Option<String>,
 }
 
-/// A dead letter's name: two numbers with a slash between.
+/// Validates a dead letter name of the form `SHARD/NUMBER`.
 fn letter(text: &str) -> Result<String, String> {
     let parts: Vec<&str> = text.split('/').collect();
     match parts.as_slice() {
         [shard, number] if shard.parse::<u32>().is_ok() && number.parse::<u64>().is_ok() => {
             Ok(text.to_owned())
         }
-        _ => Err("write the shard and the number, such as 3/17".to_owned()),
+        _ => Err("expected SHARD/NUMBER, such as `3/17`".to_owned()),
     }
 }

@@ -1,4 +1,4 @@
-//! Arguments of commands that install scripts, and take them back.
+//! Arguments of `troupe deploy`, `rollback` and `undeploy`.
 
 use std::path::PathBuf;
 
@@ -10,13 +10,13 @@ use super::ClientArguments;
 /// `troupe deploy`
 #[derive(Debug, Args)]
 pub struct DeployArguments {
-    /// Scripts
+    /// Scripts to deploy
     #[arg(required = true, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub files: Vec<PathBuf>,
-    /// Running instances take the new script too, where it is certain where they go on in it
+    /// Also migrate running instances whose position in the new script is unambiguous
     #[arg(long)]
     pub migrate: bool,
-    /// Install nothing: say what --migrate would do with each running instance
+    /// Report how --migrate would affect running instances, without deploying
     #[arg(long)]
     pub dry_run: bool,
     #[command(flatten)]
@@ -27,23 +27,23 @@ pub struct DeployArguments {
     pub client: ClientArguments,
 }
 
-/// What the author says of running instances that do not move by themselves. Each of them implies `--migrate`.
+/// Options for instances that cannot be migrated automatically. Each implies `--migrate`.
 #[derive(Debug, Args)]
 pub struct MigrationArguments {
-    /// Migrate, also where that looks like a mistake
-    #[arg(long, value_enum, value_delimiter = ',', value_name = "WHAT")]
+    /// Migrate despite these kinds of risky change
+    #[arg(long, value_enum, value_delimiter = ',', value_name = "RISK")]
     pub accept: Vec<Accept>,
-    /// Migrate, and say what stands for what: lines of waits (14=22), or names of states (page=account)
+    /// Migrate, mapping old to new wait lines (14=22) or state names (page=account)
     #[arg(long, value_delimiter = ',', value_name = "OLD=NEW")]
     pub place: Vec<String>,
-    /// Migrate, and begin those anew that cannot move, with their states of the same names. What they have sent, they
-    /// send again
+    /// Migrate, and restart the instances that cannot migrate. They keep states of the same name, and send earlier
+    /// messages again
     #[arg(long)]
     pub restart: bool,
 }
 
 impl MigrationArguments {
-    /// The request that they make.
+    /// Builds the migration request.
     #[must_use]
     pub fn request(&self, dry_run: bool) -> MigrateRequest {
         MigrateRequest {
@@ -54,7 +54,7 @@ impl MigrationArguments {
         }
     }
 
-    /// Whether they ask for anything.
+    /// Returns whether no migration option is set.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.accept.is_empty() && self.place.is_empty() && !self.restart
@@ -64,9 +64,9 @@ impl MigrationArguments {
 /// `troupe rollback`
 #[derive(Debug, Args)]
 pub struct RollbackArguments {
-    /// The worker's name
+    /// Name of the worker
     pub name: String,
-    /// Change nothing: say what would become of each running instance
+    /// Report how running instances would be affected, without rolling back
     #[arg(long)]
     pub dry_run: bool,
     #[command(flatten)]
@@ -80,7 +80,7 @@ pub struct RollbackArguments {
 /// `troupe undeploy`
 #[derive(Debug, Args)]
 pub struct UndeployArguments {
-    /// The worker's name
+    /// Name of the worker
     pub name: String,
     #[command(flatten)]
     #[allow(missing_docs)]

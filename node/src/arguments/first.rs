@@ -1,4 +1,4 @@
-//! The arguments of what newcomers try first: `troupe demo` and `troupe new`.
+//! Arguments of `troupe demo` and `troupe new`.
 
 use std::path::PathBuf;
 
@@ -9,8 +9,8 @@ use super::path;
 /// `troupe demo`
 #[derive(Debug, Args)]
 pub struct DemoArguments {
-    /// Send transactions for at most so long [default: 10; with --limit as long as that many take]
-    #[arg(long, value_name = "S", value_parser = clap::value_parser!(u64).range(1..=3600))]
+    /// Send transactions for at most this many seconds [default: 10, or no time limit with --limit]
+    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=3600))]
     pub seconds: Option<u64>,
     /// Send only the first N transactions of the data file
     #[arg(long, value_name = "N")]
@@ -18,7 +18,7 @@ pub struct DemoArguments {
     /// Send traces to this OTLP endpoint (gRPC)
     #[arg(long, env = "TROUPE_OTLP", value_name = "URL")]
     pub otlp: Option<String>,
-    /// Keep the cluster's data in this folder instead of a temporary one
+    /// Store the cluster's data in this directory instead of a temporary one
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath, value_parser = path())]
     pub data: Option<PathBuf>,
 }
@@ -26,7 +26,7 @@ pub struct DemoArguments {
 /// `troupe new`
 #[derive(Debug, Args)]
 pub struct NewArguments {
-    /// The folder; it must not exist, or be empty
+    /// Directory to create; must be empty or not exist
     #[arg(value_name = "NAME", value_hint = ValueHint::DirPath)]
     pub name: PathBuf,
     /// Write the worker and its test in TypeScript

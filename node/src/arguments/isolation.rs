@@ -7,9 +7,9 @@ use super::ClientArguments;
 /// `troupe quota`
 #[derive(Debug, Subcommand)]
 pub enum QuotaCommand {
-    /// Show the limits and the usage of a namespace
+    /// Show the limits and usage of a namespace
     Show(ClientArguments),
-    /// Change limits of a namespace; the others stay as they are
+    /// Set limits of a namespace; other limits are unchanged
     Set(QuotaArguments),
     /// Remove all limits of a namespace
     Clear(ClientArguments),
@@ -19,13 +19,13 @@ pub enum QuotaCommand {
 #[derive(Debug, Args)]
 #[command(group = clap::ArgGroup::new("limits").required(true).multiple(true))]
 pub struct QuotaArguments {
-    /// Running instances, or `none`
+    /// Maximum number of running instances, or `none`
     #[arg(long, value_name = "N", group = "limits", value_parser = count)]
     pub instances: Option<Limit>,
-    /// Turns per second, or `none`
+    /// Maximum number of turns per second, or `none`
     #[arg(long, value_name = "N", group = "limits", value_parser = count)]
     pub turns_per_second: Option<Limit>,
-    /// Stored bytes, such as `500MB` or `2GiB`, or `none`
+    /// Maximum stored size, such as `500MB` or `2GiB`, or `none`
     #[arg(long, value_name = "SIZE", group = "limits", value_parser = size)]
     pub stored_bytes: Option<Limit>,
     #[command(flatten)]
@@ -41,7 +41,7 @@ fn count(text: &str) -> Result<Limit, String> {
     match text.parse() {
         Ok(count @ 1..) => Ok(Limit(Some(count))),
         _ if text == "none" => Ok(Limit(None)),
-        _ => Err("expected a whole number of at least 1, or `none`".to_owned()),
+        _ => Err("expected a positive integer or `none`".to_owned()),
     }
 }
 
@@ -65,7 +65,10 @@ fn size(text: &str) -> Result<Limit, String> {
     };
     match factor.and_then(|factor| factor.checked_mul(number.parse().ok()?)) {
         Some(bytes @ 1..) => Ok(Limit(Some(bytes))),
-        _ => Err("expected a whole number of at least 1 with a unit, such as `500MB` or `2GiB`, or `none`".to_owned()),
+        _ => Err(
+            "expected a positive integer with a unit, such as `500MB` or `2GiB`, or `none`"
+                .to_owned(),
+        ),
     }
 }
 

@@ -6,100 +6,102 @@ use clap::{Args, ValueHint};
 
 use super::{ClientArguments, InstanceArguments};
 
-/// What `troupe replay --help` says below the options.
 pub(super) const REPLAY_HELP: &str = "\
-A worker is deterministic, and its history keeps every input, so any past state can be computed. Nothing is sent and \
-nothing changes.
+Past states are recomputed from the inputs in the instance's history. No messages are sent and nothing is changed.
 
-  troupe replay Account/ann                            each step with what it changed
-  troupe replay Account/ann --at 10m                   what it was ten minutes ago
-  troupe replay Account/ann --show 's => s.balance'    a value, where it changed
-  troupe replay Account/ann --with account.js          the same inputs, given to another version
-  troupe replay Account/ann Account/bob --at 10m       both at the same moment
-  troupe replay --story MESSAGE --at 10m               all that took part in what a message led to
+Examples:
+  troupe replay Account/ann                            each step and its changes
+  troupe replay Account/ann --at 10m                   the state ten minutes ago
+  troupe replay Account/ann --show 's => s.balance'    each change of one value
+  troupe replay Account/ann --with account.js          the same inputs on another script version
+  troupe replay Account/ann Account/bob --at 10m       two instances at the same time
+  troupe replay --story MESSAGE --at 10m               every instance that a message affected
 
-WHEN is a step (41), steps before the last (-3), a time (2026-03-02T14:03:05Z), how long ago (10m), or the id of a \
-message.";
+WHEN is a step (41), a number of steps before the last (-3), a timestamp (2026-03-02T14:03:05Z), a duration ago (10m), \
+or a message id.";
 
-/// What `troupe debug --help` says below the options.
 pub(super) const DEBUG_HELP: &str = "\
-It begins at the last failure, or at the last step. Each stop shows the input, the line of the script, what changed, and \
-what was sent. Nothing is changed: the turns are run again from history.
+The debugger starts at the most recent failure, or else at the last step. At each step it shows the input, the script \
+line, the state changes and the sent messages. Turns are replayed from history, so nothing is changed.
 
-  next, back              steps; after `in`, commands inside the turn
-  at WHEN                 as with `replay`
-  first EXPR, last EXPR   where an expression of the state holds: first s.balance < 0
-  changed PATH            the step that gave a part of the state its value: changed balance
-  why                     the step that sent this input, in whatever worker
-  then N                  the step that took the Nth message that was sent here
-  print EXPR              a value: s is the state, w has states, step, time, input, from, failed
-  in, out                 into the turn, and out of it
+Commands:
+  next, back              move by one step, or by one script command after `in`
+  at WHEN                 go to a step or time (see `troupe replay --help`)
+  first EXPR, last EXPR   go to the first or last step after which EXPR is true
+  changed PATH            go to the step that last changed a property of the state
+  why                     go to the step, in any instance, that sent this input
+  then N                  go to the step that received the Nth message sent here
+  print EXPR              evaluate EXPR
+  in, out                 enter or leave the current turn
 
+In EXPR, `s` is the state and `w` has states, step, time, input, from and failed.
+
+Example:
   troupe debug Account/ann --do 'first s.balance < 0; why; print s'";
 
-/// What `troupe fork --help` says below the options.
 pub(super) const FORK_HELP: &str = "\
-The instance goes on from a past moment in a sandbox, and with it every worker that a message reaches, as it was then. \
-What was on its way arrives. Nothing leaves the sandbox, and nothing in the cluster changes.
+The instance continues from a past point in a sandbox. Every instance that it sends to joins the sandbox in its state \
+at that point, and messages that were in flight are delivered. The cluster is not affected. The output compares the \
+original and the forked messages from their first difference on.
 
-  troupe fork Account/ann --at 12 --message '{\"type\":\"CLOSE\"}'    another message
-  troupe fork Order/7 --at -2 --answer 'Bank={\"paid\":false}'        another answer
-  troupe fork Account/ann --at 12 --without 14                      all that came later, but for one
+Examples:
+  troupe fork Account/ann --at 12 --message '{\"type\":\"CLOSE\"}'    send a different message
+  troupe fork Order/7 --at -2 --answer 'Bank={\"paid\":false}'        change a service's reply
+  troupe fork Account/ann --at 12 --without 14                      skip one later input";
 
-It prints what was sent then and now, from where they part.";
-
-/// What `troupe query --help` says below the options.
 pub(super) const QUERY_HELP: &str = "\
-  troupe query Account --where 's.balance < 0'              those in debt, with their states
-  troupe query Account --where 's.balance < 0' --at 1d      the same as of yesterday
-  troupe query Account --select s.owner --top 10 s.balance  the ten richest
-  troupe query Order --by w.status                          how many there are of each status
+Examples:
+  troupe query Account --where 's.balance < 0'              overdrawn accounts and their states
+  troupe query Account --where 's.balance < 0' --at 1d      the same, one day ago
+  troupe query Account --select s.owner --top 10 s.balance  owners of the ten highest balances
+  troupe query Order --by w.status                          number of orders by status
 
-In expressions s is the outermost state; w has states, key, status, step, failures, waiting (messages) and started.";
+In EXPR, `s` is the outermost state and `w` has states, key, status, step, failures, waiting (the number of pending \
+messages) and started.";
 
-/// What `troupe record --help` says below the options.
 pub(super) const RECORD_HELP: &str = "\
-It writes NAME.test.js and NAME.story.json, which `troupe test` runs. The test gives the workers again what came from \
-outside: messages of clients, answers of services, the time. It fails at the first message or state that is not as \
-recorded, and names who sent it, from which line.
+Writes NAME.test.js and NAME.story.json for `troupe test`. The test replays the external inputs: client messages, \
+service replies and time. It fails at the first message or state that differs from the recording, and reports the \
+instance and script line responsible.
 
-  troupe record Account/ann                              what it was given so far
-  troupe record Transfer/t9 Account/ann --to overdraft   several instances: what they say to each other is tested
-  troupe record --story MESSAGE                          all that took part in what a message led to
-  troupe record Account/ann --hide email                 other data in the place of personal data
+Examples:
+  troupe record Account/ann                              one instance's history
+  troupe record Transfer/t9 Account/ann --to overdraft   two instances and their interaction
+  troupe record --story MESSAGE                          every instance that a message affected
+  troupe record Account/ann --hide email                 replace personal data
 
-After a change that is meant to do something else, write what you expect into the test: \
+After an intended change of behaviour, assert the new outcome in the test instead: \
 `expect(run.worker('Account/ann').getState().balance).toBe(80)`.";
 
 /// `troupe replay`
 #[derive(Debug, Args)]
 pub struct ReplayArguments {
-    /// `NAME/KEY`, and `NAME` for `NAME/default`; of several the states at one moment
+    /// Instances as `NAME/KEY` (`NAME` means `NAME/default`); several are shown at one point in time
     #[arg(required_unless_present = "story", value_name = "INSTANCE")]
     pub instances: Vec<String>,
-    /// All instances that took part in what this message led to, at one moment
+    /// Show every instance that this message affected, at one point in time
     #[arg(long, value_name = "MESSAGE")]
     pub story: Option<String>,
     #[command(flatten)]
     #[allow(missing_docs)]
     pub client: ClientArguments,
-    /// Show the state at this moment
+    /// Show the state at this step or time
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true, conflicts_with_all = ["from", "to"])]
     pub at: Option<String>,
-    /// Begin here
+    /// Start at this step or time
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true)]
     pub from: Option<String>,
-    /// End here
+    /// End at this step or time
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true)]
     pub to: Option<String>,
-    /// Show the value of this function of the state instead, in the scripts' own language; `(s, w) =>` also gets
-    /// `w.states`, `w.step` and `w.time`
+    /// Show the result of this function of the state instead; `(s, w) => …` can also read `w.states`, `w.step` and
+    /// `w.time`
     #[arg(long, value_name = "EXPR")]
     pub show: Option<String>,
-    /// Give the same inputs to these scripts, and say where they first do something else
+    /// Replay the same inputs on these scripts and report the first difference
     #[arg(long, value_name = "FILE", num_args = 1.., value_hint = ValueHint::FilePath)]
     pub with: Vec<PathBuf>,
-    /// How many steps at most
+    /// Maximum number of steps to show
     #[arg(long, default_value_t = 100, value_name = "N")]
     pub limit: usize,
 }
@@ -107,12 +109,12 @@ pub struct ReplayArguments {
 /// `troupe verify`
 #[derive(Debug, Args)]
 pub struct VerifyArguments {
-    /// `NAME` for all instances of a worker, `NAME/KEY` for one; all workers without
+    /// Workers (`NAME`) or instances (`NAME/KEY`) to verify [default: all workers]
     pub names: Vec<String>,
-    /// Verify at most this many instances of each name, or in total without names; the default is all
+    /// Verify at most this many instances per named worker, or in total if none is named
     #[arg(long, value_name = "N")]
     pub sample: Option<usize>,
-    /// Also fail if the beginning of a history is no longer kept, or if `--sample` leaves instances out
+    /// Also fail if the start of a history has been pruned, or if `--sample` skips instances
     #[arg(long)]
     pub complete: bool,
     #[command(flatten)]
@@ -123,25 +125,25 @@ pub struct VerifyArguments {
 /// `troupe record`
 #[derive(Debug, Args)]
 pub struct RecordArguments {
-    /// `NAME/KEY` of instances; their children are recorded with them
+    /// Instances to record, as `NAME/KEY`; their children are included
     #[arg(required_unless_present = "story")]
     pub instances: Vec<String>,
-    /// All instances that took part in what this message led to
+    /// Record every instance that this message affected
     #[arg(long, value_name = "MESSAGE")]
     pub story: Option<String>,
-    /// Write NAME.test.js and NAME.story.json; the name of the first instance without
+    /// Write NAME.test.js and NAME.story.json [default: named after the first instance]
     #[arg(long, value_name = "NAME", value_hint = ValueHint::FilePath)]
     pub to: Option<PathBuf>,
-    /// Begin here, as with `replay`; at the beginning of the history without
+    /// Start at this step or time (see `troupe replay --help`) [default: the start of the history]
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true)]
     pub from: Option<String>,
-    /// End here
+    /// End at this step or time
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true)]
     pub until: Option<String>,
-    /// Replace the values of this property by others of the same shape, wherever they stand: email, customer.name
+    /// Replace every value of this property, such as email or customer.name, with a substitute of the same shape
     #[arg(long, value_name = "PATH")]
     pub hide: Vec<String>,
-    /// Replace files that are there
+    /// Overwrite existing files
     #[arg(long)]
     pub force: bool,
     #[command(flatten)]
@@ -155,11 +157,11 @@ pub struct DebugArguments {
     #[command(flatten)]
     #[allow(missing_docs)]
     pub instance: InstanceArguments,
-    /// Begin here, as with `replay`
+    /// Start at this step or time (see `troupe replay --help`)
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true)]
     pub at: Option<String>,
-    /// Do this instead of asking: words, with semicolons between
-    #[arg(long = "do", value_name = "WORDS")]
+    /// Run these semicolon-separated debugger commands instead of prompting
+    #[arg(long = "do", value_name = "COMMANDS")]
     pub script: Option<String>,
 }
 
@@ -169,25 +171,25 @@ pub struct ForkArguments {
     #[command(flatten)]
     #[allow(missing_docs)]
     pub instance: InstanceArguments,
-    /// Go on from here, as with `replay`
+    /// Fork at this step or time (see `troupe replay --help`)
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true)]
     pub at: String,
-    /// Give it this message at that moment
+    /// Send this message to the instance at the fork point
     #[arg(long, value_name = "JSON")]
     pub message: Vec<String>,
-    /// Let a service answer all questions so
+    /// Make a service return this reply to every request
     #[arg(long, value_name = "SERVICE=JSON")]
     pub answer: Vec<String>,
-    /// How long it goes on, in virtual time
-    #[arg(long = "for", value_name = "TIME", default_value = "1m")]
+    /// How long to run the fork, in virtual time
+    #[arg(long = "for", value_name = "DURATION", default_value = "1m")]
     pub lasts: String,
-    /// Give it also what came later from outside
+    /// Also replay the external inputs that arrived after the fork point
     #[arg(long)]
     pub live: bool,
-    /// The same, but for the input of this later step
+    /// Like --live, but skip the input of this step
     #[arg(long, value_name = "STEP")]
     pub without: Vec<u64>,
-    /// The same, with another message in the place of that of a later step
+    /// Like --live, but replace the message of this step
     #[arg(long, value_name = "STEP=JSON")]
     pub replace: Vec<String>,
 }
@@ -195,24 +197,24 @@ pub struct ForkArguments {
 /// `troupe query`
 #[derive(Debug, Args)]
 pub struct QueryArguments {
-    /// The worker
+    /// Name of the worker
     pub name: String,
-    /// Only instances for which this holds
+    /// Select only instances for which this expression is true
     #[arg(long = "where", value_name = "EXPR")]
     pub matches: Option<String>,
-    /// Show this of each, in place of the state
+    /// Print this expression instead of the state
     #[arg(long, value_name = "EXPR", conflicts_with = "by")]
     pub select: Option<String>,
-    /// Count them by this value
+    /// Count instances grouped by this expression
     #[arg(long, value_name = "EXPR", conflicts_with = "top")]
     pub by: Option<String>,
-    /// The N with the highest value of this number
+    /// Select the N instances with the highest value of this numeric expression
     #[arg(long, num_args = 2, value_names = ["N", "EXPR"])]
     pub top: Vec<String>,
-    /// Rows at most
+    /// Maximum number of rows
     #[arg(long, default_value_t = 100, value_name = "N")]
     pub limit: usize,
-    /// As they were at this time, or so long ago
+    /// Query the states at this timestamp, or this long ago
     #[arg(long, value_name = "TIME")]
     pub at: Option<String>,
     #[command(flatten)]

@@ -8,7 +8,7 @@ use super::ClientArguments;
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub struct SchedulesArguments {
-    /// What to do; without, schedules are listed
+    /// The subcommand. Without one, schedules are listed.
     #[command(subcommand)]
     pub command: Option<SchedulesCommand>,
     #[command(flatten)]
@@ -16,23 +16,23 @@ pub struct SchedulesArguments {
     pub client: ClientArguments,
 }
 
-/// What is done with a schedule.
+/// The subcommands of `troupe schedules`.
 #[derive(Debug, Subcommand)]
 pub enum SchedulesCommand {
-    /// Let its times start no runs until `resume`
+    /// Stop starting scheduled runs until `resume`
     Pause(ScheduleArguments),
-    /// Let its times start runs again
+    /// Resume a paused schedule
     Resume(ScheduleArguments),
-    /// Start a run now, as the clock would
+    /// Start a scheduled run now
     Trigger(ScheduleArguments),
-    /// Start runs for times that are past; a time that has a run gets no other
+    /// Start runs for past scheduled times, skipping times that already have a run
     Backfill(BackfillArguments),
 }
 
-/// Commands that concern one schedule.
+/// Arguments that identify a schedule.
 #[derive(Debug, Args)]
 pub struct ScheduleArguments {
-    /// The worker
+    /// Name of the scheduled worker
     pub name: String,
     #[command(flatten)]
     #[allow(missing_docs)]
@@ -42,12 +42,12 @@ pub struct ScheduleArguments {
 /// `troupe schedules backfill`
 #[derive(Debug, Args)]
 pub struct BackfillArguments {
-    /// The worker
+    /// Name of the scheduled worker
     pub name: String,
-    /// The first time: 2026-03-02T14:00:00Z, or 2d for two days ago
+    /// Start of the range, such as 2026-03-02T14:00:00Z or 2d (ago)
     #[arg(long, value_name = "WHEN")]
     pub from: String,
-    /// The last time; without, all until now
+    /// End of the range [default: now]
     #[arg(long, value_name = "WHEN")]
     pub to: Option<String>,
     #[command(flatten)]

@@ -7,45 +7,46 @@ use clap::{Subcommand, ValueHint};
 /// `troupe secrets`
 #[derive(Debug, Subcommand)]
 pub enum SecretsCommand {
-    /// Make the folder with its first administrator, and print that token
+    /// Create a secrets directory and print the token of its first administrator
     New {
-        /// The folder; every node gets a copy, and names it with --secrets
-        #[arg(value_hint = ValueHint::DirPath)]
+        /// Directory to create; copy it to every node and pass it as --secrets
+        #[arg(value_name = "DIR", value_hint = ValueHint::DirPath)]
         folder: PathBuf,
-        /// The administrator's name
+        /// Name of the administrator
         #[arg(long, value_name = "NAME")]
         admin: String,
     },
-    /// Add a client, or a further token of a known one, and print that token
+    /// Create and print a token for a new or existing client
     Token {
-        /// The folder
-        #[arg(value_hint = ValueHint::DirPath)]
+        /// Secrets directory
+        #[arg(value_name = "DIR", value_hint = ValueHint::DirPath)]
         folder: PathBuf,
-        /// The client's name
+        /// Name of the client
         name: String,
-        /// What a new client may do: 'send shop/Order', 'read shop', 'deploy shop', status, admin
-        #[arg(long, value_name = "RIGHT")]
+        /// Permission of a new client, such as 'send shop/Order', 'read shop', 'deploy shop', status or admin
+        #[arg(long, value_name = "PERMISSION")]
         may: Vec<String>,
     },
-    /// Add a program on the bus, or a further key of a known one, and print that key (an NKey)
+    /// Create and print a bus key (NKey) for a new or existing client
     Key {
-        /// The folder
-        #[arg(value_hint = ValueHint::DirPath)]
+        /// Secrets directory
+        #[arg(value_name = "DIR", value_hint = ValueHint::DirPath)]
         folder: PathBuf,
-        /// The program's name
+        /// Name of the client
         name: String,
-        /// What a new program may do: 'serve shop/Billing', 'send shop/Invoice', node
-        #[arg(long, value_name = "RIGHT")]
+        /// Permission of a new client, such as 'serve shop/Billing', 'send shop/Invoice' or node
+        #[arg(long, value_name = "PERMISSION")]
         may: Vec<String>,
     },
-    /// Print the users of the NATS server, and what each may do, for its configuration
+    /// Print the users and permissions for the NATS server's configuration
     ///
-    /// troupe secrets nats ./secrets --cluster shop > troupe.conf; `include troupe.conf` in the server's configuration
+    /// Run `troupe secrets nats ./secrets --cluster shop > troupe.conf`, then add `include troupe.conf` to the server's
+    /// configuration.
     Nats {
-        /// The folder
-        #[arg(value_hint = ValueHint::DirPath)]
+        /// Secrets directory
+        #[arg(value_name = "DIR", value_hint = ValueHint::DirPath)]
         folder: PathBuf,
-        /// The name of the cluster
+        /// Cluster name
         #[arg(long, env = "TROUPE_CLUSTER", default_value = "troupe")]
         cluster: String,
     },

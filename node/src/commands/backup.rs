@@ -1,6 +1,7 @@
-//! `troupe backup`: reads the cluster's state at one moment into a file, and checks it on the way. The file has its
-//! name only once it is whole and on disk; until then it is FILE.part. Where the connection breaks off it goes on with
-//! that, at the last whole group; so does the next run.
+//! `troupe backup`: downloads and verifies a backup.
+//!
+//! The data is written to `FILE.part`, which is renamed once it is complete and flushed. An interrupted download
+//! resumes after the last complete group, in the same or a later invocation.
 
 use std::cell::Cell;
 use std::fs::File;
@@ -21,14 +22,11 @@ use crate::calendar;
 use crate::client::Client;
 use crate::output;
 
-/// How often a backup that broke off is gone on with, and the pause before the first time; each is twice as long.
+/// How often an interrupted download is resumed. The delay starts at `PAUSE` and doubles each time.
 const RESUMPTIONS: u32 = 5;
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// Makes a backup.
-///
-/// # Errors
-/// The cluster cannot be reached or makes none, the file is there already or cannot be written, or it broke off.
+/// Creates a backup. Fails if the target file already exists.
 pub(super) fn run(arguments: &BackupArguments) -> anyhow::Result<()> {
     let client = Client::new(&arguments.client);
     let path = target(&client, &arguments.to)?;
@@ -39,7 +37,7 @@ pub(super) fn run(arguments: &BackupArguments) -> anyhow::Result<()> {
         match receive(&client, &part) {
             Ok(summary) => break summary,
             Err(Broken::Off(why)) if resumptions < RESUMPTIONS && part.begun()?.is_some() => {
-                eprintln!("note: the backup broke off ({why}); it is gone on with");
+                eprintln!("note: the download was interrupted ({why}); resuming");
                 thread::sleep(pause);
                 resumptions += 1;
                 pause *= 2;
@@ -48,26 +46,26 @@ pub(super) fn run(arguments: &BackupArguments) -> anyhow::Result<()> {
         }
     };
     part.finish(&path)?;
-    // Where that is not heard, all let it go in a few minutes.
+    // If this request is lost, the nodes release the backup after a few minutes.
     let arrived = format!("/cluster/backup?cut={}", summary.head.cut);
     let _ = client.delete::<serde_json::Value>(&arrived);
     show(arguments.client.output, &Shown::of(&path, &summary))
 }
 
-/// Why not all of it came.
+/// The reason why a download is incomplete.
 enum Broken {
     /// The connection was lost.
     Off(anyhow::Error),
-    /// It is of no use to try again.
+    /// Retrying cannot help.
     ForGood(anyhow::Error),
 }
 
-/// The file to write: named after cluster and time where a folder was given.
+/// Returns the file to write. If `to` is a directory, the file is named after the cluster and time.
 fn target(client: &Client, to: &Path) -> anyhow::Result<PathBuf> {
     if !to.is_dir() {
         if to.exists() {
             bail!(
-                "`{}` exists already; a backup overwrites nothing",
+                "`{}` already exists; choose another path with --to",
                 to.display()
             );
         }
@@ -79,29 +77,29 @@ fn target(client: &Client, to: &Path) -> anyhow::Result<PathBuf> {
     Ok(to.join(format!("{}-{time}.backup", view.name)))
 }
 
-/// A file that is not whole yet.
+/// A partially downloaded backup.
 struct Part {
     path: PathBuf,
     file: File,
 }
 
-/// How much of a backup is there that can be gone on with.
+/// The point from which a download can resume.
 #[derive(Clone, Copy)]
 struct Begun {
     cut: u64,
-    /// Bytes up to the end of the last whole group.
+    /// The offset of the end of the last complete group.
     bytes: u64,
 }
 
 impl Part {
-    /// The file, also one that another run left.
+    /// Opens or creates the partial file.
     fn open(target: &Path) -> anyhow::Result<Part> {
         let mut name = target.as_os_str().to_owned();
         name.push(".part");
         let path = PathBuf::from(name);
         let mut options = File::options();
         options.read(true).write(true).create(true).truncate(false);
-        // It holds all messages and states, in clear text.
+        // A backup contains all messages and states unencrypted.
         #[cfg(unix)]
         std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
         let file = options.open(&path);
@@ -109,7 +107,7 @@ impl Part {
         Ok(Part { path, file })
     }
 
-    /// What of it can be gone on with; nothing where it is empty, damaged or something else.
+    /// Returns the resume point, or `None` if the file is empty, damaged or not a backup.
     fn begun(&self) -> io::Result<Option<Begun>> {
         let mut file = &self.file;
         file.seek(SeekFrom::Start(0))?;
@@ -136,13 +134,13 @@ impl Part {
         }
     }
 
-    /// Keeps only so many bytes, and is read from the first of them.
+    /// Truncates the file to `bytes` and rewinds it.
     fn keep(&self, bytes: u64) -> io::Result<()> {
         self.file.set_len(bytes)?;
         (&self.file).seek(SeekFrom::Start(0)).map(drop)
     }
 
-    /// Gives it its name, once all of it is on disk.
+    /// Flushes the file and renames it to `target`.
     fn finish(self, target: &Path) -> anyhow::Result<()> {
         let kept = || -> io::Result<()> {
             self.file.sync_all()?;
@@ -150,32 +148,32 @@ impl Part {
             let folder = target.parent().filter(|path| !path.as_os_str().is_empty());
             File::open(folder.unwrap_or(Path::new(".")))?.sync_all()
         };
-        kept().with_context(|| format!("cannot keep `{}`", target.display()))
+        kept().with_context(|| format!("cannot save `{}`", target.display()))
     }
 
-    /// What a user is told of a backup that did not become whole. What cannot be gone on with is removed.
+    /// Adds advice to the error of a failed backup, and removes the partial file unless it can be resumed.
     fn told(self, why: anyhow::Error, arguments: &BackupArguments) -> anyhow::Error {
         let path = self.path.display();
         if let Ok(Some(begun)) = self.begun() {
             let name = self.path.with_extension("");
             return why.context(format!(
-                "the backup broke off. `{path}` has {} of it: within five minutes `troupe backup --to {}` on the \
-                 same node goes on with it",
+                "the backup was interrupted and `{path}` contains the first {}; to resume, run `troupe backup \
+                 --to {}` against the same node within five minutes",
                 HumanBytes(begun.bytes),
                 name.display()
             ));
         }
         if std::fs::remove_file(&self.path).is_err() {
-            output::line(&format!("`{path}` is of no use"));
+            output::line(&format!("`{path}` is incomplete and can be deleted"));
         }
         why.context(format!(
-            "no backup was made; the log of the node at {} may say why",
+            "the backup failed; check the log of the node at {}",
             arguments.client.url
         ))
     }
 }
 
-/// The bytes that follow what is there, and how much of that counts.
+/// Requests the rest of the backup. Returns the number of existing bytes to keep, and the response body.
 fn ask(client: &Client, part: &Part) -> Result<(u64, impl Read + use<>), Broken> {
     let broken = |error: anyhow::Error| match error.is::<Problem>() {
         true => Broken::ForGood(error),
@@ -189,7 +187,7 @@ fn ask(client: &Client, part: &Part) -> Result<(u64, impl Read + use<>), Broken>
             Ok(more) => return Ok((bytes, more)),
             Err(error) if error.is::<Problem>() => {
                 eprintln!(
-                    "note: a new backup is made; what was there is of no use any more ({error})"
+                    "note: the partial backup cannot be resumed ({error}); starting a new one"
                 );
             }
             Err(error) => return Err(broken(error)),
@@ -199,7 +197,7 @@ fn ask(client: &Client, part: &Part) -> Result<(u64, impl Read + use<>), Broken>
     Ok((0, all))
 }
 
-/// Writes what comes behind what is there, and checks all of it.
+/// Appends the rest of the backup to the partial file and verifies the whole file.
 fn receive(client: &Client, part: &Part) -> Result<Summary, Broken> {
     let (there, more) = ask(client, part)?;
     let of_disk = |error: io::Error| {
@@ -230,11 +228,11 @@ fn receive(client: &Client, part: &Part) -> Result<Summary, Broken> {
     }
 }
 
-/// What is read from one end is written to the other.
+/// A reader that copies everything it reads to a file.
 struct Copying<'a, R> {
     from: R,
     to: BufWriter<&'a File>,
-    /// Why that was not possible.
+    /// The write error, kept separately to distinguish it from a lost connection.
     failed_write: &'a Cell<Option<io::Error>>,
 }
 

@@ -1,14 +1,10 @@
-//! `troupe bench`: measures this machine and this version.
+//! `troupe bench`: runs the benchmark until it finishes or is interrupted.
 
 use anyhow::bail;
 use bench::{BenchArguments, Output};
 
 use crate::output;
 
-/// Runs the benchmark.
-///
-/// # Errors
-/// As for [`bench::run`], and where a signal ends it.
 pub(super) fn run(arguments: &BenchArguments) -> anyhow::Result<()> {
     let output = Output {
         line: output::line,
@@ -17,10 +13,10 @@ pub(super) fn run(arguments: &BenchArguments) -> anyhow::Result<()> {
     super::runtime()?.block_on(async {
         tokio::select! {
             ended = bench::run(arguments, output) => ended,
-            // Nodes and networks end with what holds them, and a signal would end this process without that.
+            // Handle the signal so that destructors run: they stop the nodes and remove the network namespaces.
             signal = super::signal() => {
                 signal?;
-                bail!("ended by a signal, with the nodes that were measured; there are no results")
+                bail!("interrupted by a signal; the benchmark nodes were stopped and there are no results")
             }
         }
     })

@@ -1,5 +1,5 @@
-//! `troupe call`: sends a message, waits until the worker has replied to it or completed, and prints that value, as JSON
-//! and nothing else. For scripts, which look at the exit code: 0 there is one, 1 there is none.
+//! `troupe call`: sends a message and prints the worker's reply or result as JSON, with no other output. Exits with 1
+//! if there is none.
 
 use std::time::{Duration, Instant};
 
@@ -10,13 +10,9 @@ use crate::arguments::CallArguments;
 use crate::client::{Client, instance, segment};
 use crate::output;
 
-/// Longer than a node lets one request wait.
+/// Longer than a node's wait limit for one request.
 const ONE_WAIT: Duration = Duration::from_secs(70);
 
-/// Sends the message and prints the result.
-///
-/// # Errors
-/// The message is not JSON, the cluster refuses it, or the worker gives no reply.
 pub(super) fn run(arguments: &CallArguments) -> anyhow::Result<()> {
     let message = super::json::argument("the message", &arguments.message)?;
     let (name, key) = instance(&arguments.target);
@@ -39,7 +35,8 @@ pub(super) fn run(arguments: &CallArguments) -> anyhow::Result<()> {
         let found = Client::waiting(&arguments.client, left.min(ONE_WAIT)).get(path);
         match found {
             Err(_) if Instant::now() >= end => bail!(
-                "{name} gave no reply in time; it has the message: `troupe trace {}` shows what becomes of it",
+                "timed out waiting for a reply from {name}; the message was accepted, and `troupe trace {}` shows \
+                 its progress",
                 accepted.message
             ),
             found => found,
@@ -47,10 +44,7 @@ pub(super) fn run(arguments: &CallArguments) -> anyhow::Result<()> {
     })
 }
 
-/// Waits until the worker has replied to a message, and prints that. `get` looks, as long as a node lets it wait.
-///
-/// # Errors
-/// It gives no reply.
+/// Long-polls with `get` until the worker replies, and prints the reply. Fails if the run ends without one.
 pub(super) fn print_reply(
     name: &str,
     accepted: &Accepted,
@@ -70,6 +64,6 @@ pub(super) fn print_reply(
     let to = accepted.instance.as_deref().unwrap_or(name);
     match (outcome.status.as_str(), &outcome.error) {
         (_, Some(error)) => bail!("{to}: {}", super::get::failure(error)),
-        (status, None) => bail!("{to} gave no reply: {status}"),
+        (status, None) => bail!("{to} did not reply: {status}"),
     }
 }

@@ -1,4 +1,4 @@
-//! `troupe cancel`: has an instance undo what its open sagas did, and end.
+//! `troupe cancel`: cancels an instance, which undoes the completed steps of its sagas and then ends.
 
 use std::time::{Duration, Instant};
 
@@ -10,13 +10,9 @@ use crate::arguments::{CancelArguments, Output};
 use crate::client::{Client, instance_path};
 use crate::output;
 
-/// How often is looked whether an instance has ended.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
-/// Cancels the instance, and says whether it has ended or still undoes. With a time it ends at the latest then.
-///
-/// # Errors
-/// There is no such instance, it has ended, or the cluster cannot be reached.
+/// Cancels the instance and prints its status. With `--within`, waits for it to end and fails if steps were not undone.
 pub(super) fn run(arguments: &CancelArguments) -> anyhow::Result<()> {
     let path = instance_path(&arguments.instance.instance);
     let client = Client::new(&arguments.instance.client);
@@ -28,14 +24,14 @@ pub(super) fn run(arguments: &CancelArguments) -> anyhow::Result<()> {
         let killed;
         (view, killed) = end_within(&client, &path, view, within)?;
         if let Some(killed) = killed.filter(|killed| killed.undos > 0) {
-            undone = Err(anyhow!("the time was over, and {}", killed.says()));
+            undone = Err(anyhow!("the time limit expired with {}", killed.says()));
         }
     }
     let steps = view.unresolved.iter().filter(|entry| entry.has_undo());
     let steps: u64 = steps.map(|entry| entry.count).sum();
     if undone.is_ok() && steps > 0 && arguments.within.is_some() {
         let steps = super::kill::steps(steps as usize);
-        undone = Err(anyhow!("the run has ended with {steps} not undone"));
+        undone = Err(anyhow!("the run ended with {steps} not undone"));
     }
     if arguments.instance.client.output == Output::Json {
         output::json(&view)?;
@@ -45,21 +41,21 @@ pub(super) fn run(arguments: &CancelArguments) -> anyhow::Result<()> {
     output::line(&match has_ended(&view) {
         true => format!("{:<10}{name}", view.status),
         false => format!(
-            "undoes    {name}: what its sagas did; it ends then, and `troupe history {name}` shows it"
+            "undoing   {name} ends when its saga steps are undone; `troupe history {name}` shows the progress"
         ),
     });
     super::get::unresolved(&view.unresolved);
     for child in accepted.left.iter().flat_map(super::kill::children) {
-        output::line(&format!("left      {child}"));
+        output::line(&format!("note      {child}"));
     }
     undone
 }
 
-/// A run whose time was over while it undid what its sagas did.
+/// A run that was killed because it did not finish undoing in time.
 struct Killed {
-    /// Steps that were not undone.
+    /// The number of steps that were not undone.
     undos: usize,
-    /// The line of the undo that had not ended.
+    /// The script line of the unfinished undo.
     at: Option<LineView>,
 }
 
@@ -69,7 +65,7 @@ impl Killed {
         let at = self.at.as_ref().map_or_else(String::new, |at| {
             let text = at.text.trim();
             format!(
-                ": the undo at {}:{} had not ended: {text}",
+                "; the undo at {}:{} had not finished: {text}",
                 at.file, at.line
             )
         });
@@ -77,7 +73,7 @@ impl Killed {
     }
 }
 
-/// Waits until the instance has ended. When its time is over, it is killed, and leaves something.
+/// Waits for the instance to end, and kills it after `within`.
 fn end_within(
     client: &Client,
     path: &str,
@@ -120,7 +116,7 @@ mod tests {
         };
         assert_eq!(
             killed.says(),
-            "2 steps of its saga not undone: the undo at shop.js:3 had not ended: compensate(pay, refund),"
+            "2 steps of its saga not undone; the undo at shop.js:3 had not finished: compensate(pay, refund),"
         );
         killed.at = None;
         assert_eq!(killed.says(), "2 steps of its saga not undone");

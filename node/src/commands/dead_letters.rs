@@ -1,5 +1,5 @@
-//! `troupe dead-letters`: messages that could not be handed over, with why; sent again, or discarded.
-//! A dead letter is named by its shard and number, as the list shows it: `3/17`.
+//! `troupe dead-letters`: lists, shows, retries and discards dead letters. Each is identified by shard and number, such
+//! as `3/17`.
 
 use api::{DeadLetterFilter, DeadLetterPage, DeadLettersDone};
 use serde_json::Value;
@@ -12,13 +12,9 @@ use crate::calendar;
 use crate::client::{Client, segment};
 use crate::output;
 
-/// Characters of a message that a row of the list shows.
+/// The maximum length of a message in the list, in characters.
 const SHOWN: usize = 60;
 
-/// Carries out a command.
-///
-/// # Errors
-/// There is no such dead letter, or the cluster cannot be reached.
 pub(super) fn run(command: &DeadLettersCommand) -> anyhow::Result<()> {
     match command {
         DeadLettersCommand::List {
@@ -37,7 +33,7 @@ pub(super) fn run(command: &DeadLettersCommand) -> anyhow::Result<()> {
             }
         }
         DeadLettersCommand::Show(arguments) => show(arguments),
-        DeadLettersCommand::Retry(arguments) => settle(arguments, "retry", "sent again"),
+        DeadLettersCommand::Retry(arguments) => settle(arguments, "retry", "resent"),
         DeadLettersCommand::Discard(arguments) => settle(arguments, "discard", "discarded"),
     }
 }
@@ -81,7 +77,7 @@ fn filter(which: &WhichLetters) -> anyhow::Result<DeadLetterFilter> {
     })
 }
 
-/// Sends dead letters again, or forgets them: one, or all that are meant.
+/// Retries or discards one dead letter, or all that match the filter.
 fn settle(arguments: &DeadLettersArguments, verb: &str, done: &str) -> anyhow::Result<()> {
     let client = Client::new(&arguments.client);
     let Some(letter) = &arguments.letter else {
@@ -125,11 +121,10 @@ fn list(page: &DeadLetterPage) {
     });
     output::table(&["letter", "time", "to", "cause", "message"], rows);
     if page.next.is_some() {
-        eprintln!("there are more: raise --limit, or filter with --to and --code");
+        eprintln!("more results are available; raise --limit, or filter with --to and --code");
     }
 }
 
-/// Prints all of one dead letter.
 fn show(arguments: &DeadLetterArguments) -> anyhow::Result<()> {
     let number = arguments.letter.split('/').nth(1).unwrap_or_default();
     let client = Client::new(&arguments.client);
@@ -147,7 +142,7 @@ fn show(arguments: &DeadLetterArguments) -> anyhow::Result<()> {
     let mut letters = page.dead_letters.iter();
     let Some(letter) = letters.find(|letter| letter.name() == arguments.letter) else {
         anyhow::bail!(
-            "there is no dead letter `{}`; `troupe dead-letters list` shows them",
+            "dead letter `{}` not found; see `troupe dead-letters list`",
             arguments.letter
         );
     };

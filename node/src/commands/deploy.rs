@@ -1,5 +1,4 @@
-//! `troupe deploy`: reads scripts, has the cluster compile and install them, prints what is active, what that means for
-//! what was there, and what nothing serves yet.
+//! `troupe deploy`: sends scripts to the cluster, and prints the deployed workers and any warnings.
 
 pub(super) mod migrated;
 
@@ -12,16 +11,12 @@ use api::{
 };
 use server::door::Scripts;
 
-use super::sources::Folder;
 use crate::arguments::{DeployArguments, Output};
 use crate::client::Client;
 use crate::output;
+use crate::sources::Folder;
 
-/// Installs scripts.
-///
-/// # Errors
-/// A file cannot be read, a script does not compile (nothing is installed then), or the cluster
-/// refuses.
+/// Deploys the scripts. If any of them does not compile, none is deployed.
 pub(super) fn run(arguments: &DeployArguments) -> anyhow::Result<ExitCode> {
     let mut scripts = read(&arguments.files)?;
     let wanted = arguments.migrate || arguments.dry_run || !arguments.words.is_empty();
@@ -60,7 +55,7 @@ pub(super) fn run(arguments: &DeployArguments) -> anyhow::Result<ExitCode> {
     output::table(&["worker", "kind", "file", "program"], rows);
     if wanted {
         migrated::show(&response.migrated);
-        // What stays is told with its reasons.
+        // The migration report already lists the instances that keep the old program.
         response.older.clear();
     }
     super::services::show(&response.services);
@@ -71,7 +66,7 @@ pub(super) fn run(arguments: &DeployArguments) -> anyhow::Result<ExitCode> {
     Ok(code)
 }
 
-/// Where the bus cannot tell who listens, nothing is said to be missing.
+/// Removes services whose subscribers cannot be determined from the list of unserved names.
 fn leave_out_unknown(response: &mut DeployResponse) {
     let unknown = response.services.iter();
     let unknown = unknown.filter(|service| service.served.is_none());
@@ -80,23 +75,19 @@ fn leave_out_unknown(response: &mut DeployResponse) {
     unserved.retain(|name| !unknown.contains(&name.as_str()));
 }
 
-/// Reads scripts with all that they import.
-///
-/// # Errors
-/// A file cannot be read, or a script does not compile.
+/// Reads scripts and their imports into a deploy request.
 pub(super) fn read(files: &[PathBuf]) -> anyhow::Result<DeployRequest> {
     let (folder, entries) = Folder::of(files)?;
     match folder.gather(&folder.programs(&entries)) {
         Ok(scripts) => Ok(request(scripts)),
         Err(rejected) => {
             super::check::print(&rejected);
-            bail!("nothing was sent: the script does not compile");
+            bail!("nothing was deployed because a script does not compile");
         }
     }
 }
 
-/// What is to be said besides the table, in this order: a kind of remark is one line here and a function that gives none
-/// where there is nothing to say.
+/// Collects the notes to print below the table.
 fn remarks(client: &Client, response: &DeployResponse) -> anyhow::Result<Vec<String>> {
     let mut said = Vec::new();
     said.extend(
@@ -109,7 +100,7 @@ fn remarks(client: &Client, response: &DeployResponse) -> anyhow::Result<Vec<Str
     let made = response.programs.iter().flat_map(|made| &made.workers);
     said.extend(made.filter_map(|worker| {
         let next = worker.next_run.as_ref()?;
-        Some(format!("{} runs next at {next}", worker.name))
+        Some(format!("the next run of {} is at {next}", worker.name))
     }));
     let served = client.get::<ServedPage>("/programs")?;
     said.extend(
@@ -126,20 +117,20 @@ fn remarks(client: &Client, response: &DeployResponse) -> anyhow::Result<Vec<Str
     Ok(said)
 }
 
-/// Names the workers that an earlier form of a file made and this one does not, as after a new name for one.
+/// Warns of workers that are still deployed from an earlier version of the file, as happens after a rename.
 fn left(made: &ProgramView, served: &ServedPage) -> Option<String> {
     let is_left = |served: &&ServedView| served.file == made.file && served.program != made.hash;
     let left = served.workers.iter().filter(is_left);
     let names: Vec<&str> = left.map(|served| served.worker.name.as_str()).collect();
     let first = names.first()?;
     Some(format!(
-        "{} no longer makes {}, which goes on as it was; `troupe undeploy {first}` removes the name",
+        "{} no longer defines {}, which remains deployed; remove it with `troupe undeploy {first}`",
         made.file,
         names.join(", "),
     ))
 }
 
-/// Says which workers of other files a program takes the place of, and what is lost with them.
+/// Warns of workers that replace one from another file, or that have lost an option.
 fn taken(made: &ProgramView, response: &DeployResponse) -> Vec<String> {
     let own = |name: &str| made.workers.iter().any(|worker| worker.name == name);
     let replaced = response.replaced.iter().filter(|before| own(&before.name));
@@ -148,24 +139,24 @@ fn taken(made: &ProgramView, response: &DeployResponse) -> Vec<String> {
         let (name, file) = (&before.name, &before.file);
         if !is_same_file(file, &made.file) {
             said.push(format!(
-                "{name} was a worker of {file} and is now one of {}: give one of them another name if both are wanted",
+                "{name} from {file} was replaced by {name} from {}; rename one of them to keep both",
                 made.file
             ));
         }
         for option in &before.lost {
             let means = match option.as_str() {
-                "key" => ": a message to the bare name no longer goes to the instance of its key",
-                "schedule" => ": the clock starts no more runs",
-                "subscribe" => ": it hears nothing of the bus any more",
+                "key" => ": messages to the bare name are no longer routed by key",
+                "schedule" => ": no more scheduled runs will start",
+                "subscribe" => ": it no longer receives messages from its bus subscriptions",
                 _ => "",
             };
-            said.push(format!("{name} has lost its option `{option}`{means}"));
+            said.push(format!("{name} no longer has the option `{option}`{means}"));
         }
     }
     said
 }
 
-/// Whether two paths name one file, seen from different folders.
+/// Returns whether one path is a suffix of the other, as when a file is deployed from different directories.
 fn is_same_file(one: &str, other: &str) -> bool {
     let (short, long) = if one.len() < other.len() {
         (one, other)
@@ -176,21 +167,22 @@ fn is_same_file(one: &str, other: &str) -> bool {
         .is_some_and(|rest| rest.is_empty() || rest.ends_with('/'))
 }
 
-/// Says how many instances a deploy does not reach.
+/// Reports the running instances that stay on an older program.
 fn older(older: &OlderView) -> String {
     let (name, file, count) = (&older.name, &older.file, older.instances);
     let more = if older.is_more { "at least " } else { "" };
-    let (instances, go, their) = match count {
-        1 => ("instance", "goes", "its"),
-        _ => ("instances", "go", "their"),
+    let (instances, stay) = match count {
+        1 => ("instance", "stays"),
+        _ => ("instances", "stay"),
     };
     format!(
-        "{more}{count} running {instances} of {name} {go} on with the older program {} of {file} until {their} run ends: --migrate gives them the new one",
+        "{more}{count} running {instances} of {name} {stay} on the older program {} from {file}; pass --migrate to \
+         upgrade running instances",
         &older.program[..12.min(older.program.len())]
     )
 }
 
-/// Says which names nothing serves, and which names that are served may be meant.
+/// Lists names that have no worker or service, with suggestions for likely typos.
 pub(super) fn unserved(names: &[String], served: &[&str]) -> String {
     let shown = names
         .iter()
@@ -199,7 +191,7 @@ pub(super) fn unserved(names: &[String], served: &[&str]) -> String {
             None => name.clone(),
         });
     let shown: Vec<String> = shown.collect();
-    format!("nothing serves yet: {}", shown.join(", "))
+    format!("no worker or service yet for: {}", shown.join(", "))
 }
 
 fn request(scripts: Scripts) -> DeployRequest {
@@ -261,7 +253,7 @@ mod tests {
     fn a_name_that_another_file_takes_is_told() {
         let both = said("offers.js", "baskets.js", &["key"]);
         assert!(
-            both.contains("was a worker of baskets.js and is now one of offers.js"),
+            both.contains("Cart from baskets.js was replaced by Cart from offers.js"),
             "{both}"
         );
         assert!(both.contains("`key`"), "{both}");

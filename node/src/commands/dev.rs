@@ -1,6 +1,6 @@
-//! `troupe dev`: one node, with an embedded bus unless one is named, and its data under `.troupe`, for development. Deploys the
-//! given files and deploys them again whenever they, or what they import, change; a script that does not compile leaves what
-//! runs as it is.
+//! `troupe dev`: runs one development node, and redeploys scripts when they or their imports change.
+//!
+//! If a script does not compile, the previous version keeps running.
 
 mod bus;
 
@@ -19,17 +19,14 @@ use server::telemetry::{self, LogFormat};
 use tokio::sync::mpsc;
 use transport::Namespace;
 
-use super::sources::Folder;
 use crate::arguments::DevArguments;
 use crate::output;
+use crate::sources::Folder;
 
-/// How long changes are gathered: editors write a file in several steps.
+/// The debounce time for file changes. Editors write a file in several steps.
 const SETTLE: Duration = Duration::from_millis(80);
 
-/// Runs the node until it is told to stop; prints what workers write and how they fail.
-///
-/// # Errors
-/// The folder or the address cannot be used, or the log is damaged.
+/// Runs the node until it is interrupted, and prints the console output and errors of workers.
 pub(super) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
     telemetry::start_logs(LogFormat::Text, Some("warn,openraft=off,async_nats=off"));
     let config = Config {
@@ -41,7 +38,7 @@ pub(super) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
         otlp: arguments.otlp.clone(),
         http_allow: arguments.http_allow.clone(),
         public_url: arguments.public_url.clone(),
-        // Also where it serves others: no web page may lead a name of its own here.
+        // Check the host name even with `--open`, to prevent DNS rebinding.
         http_hosts: vec!["localhost".to_owned()],
         ..Config::default()
     }
@@ -57,7 +54,7 @@ pub(super) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
         let mut watched = Watched::new(changed)?;
         let reports = super::reports::follow(&node.door);
         let mut before = deploy(&node, &arguments.files, &mut watched, None).await;
-        // One for all rounds: it may come while scripts are deployed.
+        // Created once, so that a signal during a deploy is not missed.
         let mut signal = std::pin::pin!(super::signal());
         loop {
             tokio::select! {
@@ -79,7 +76,7 @@ pub(super) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
     })
 }
 
-/// Deploys the files unless they are those of before; gives what they are now.
+/// Deploys the files unless they equal `before`. Returns their current contents.
 async fn deploy(
     node: &Node,
     files: &[PathBuf],
@@ -92,7 +89,7 @@ async fn deploy(
     let (folder, entries) = match Folder::of(files) {
         Ok(found) => found,
         Err(error) => {
-            // A file that an editor has just replaced is there again a moment later.
+            // A file is briefly missing while an editor replaces it.
             watched.watch(files);
             output::error(&error);
             return None;
@@ -117,7 +114,7 @@ async fn deploy(
         }
         Err(rejected) => {
             super::check::print(&rejected);
-            output::line("not deployed; what ran before goes on");
+            output::line("not deployed; the previous version keeps running");
             None
         }
     }
@@ -158,24 +155,24 @@ async fn install(node: &Node, scripts: &Scripts, again: bool) {
             for diagnostic in diagnostics {
                 eprintln!("{diagnostic}\n");
             }
-            output::line("not deployed; what ran before goes on");
+            output::line("not deployed; the previous version keeps running");
         }
         Err(error) => output::error(&anyhow::Error::new(error.problem())),
     }
 }
 
-/// Names the workers that are served and that the files no longer make: they answer in the place of real services.
+/// Warns of deployed workers that the files no longer define. They would shadow services of the same name.
 fn left(served: &[&str], deployed: &[&str]) -> Option<String> {
     let is_left = |name: &&str| !deployed.contains(name);
     let left: Vec<&str> = served.iter().copied().filter(is_left).collect();
     let first = left.first()?;
     Some(format!(
-        "still deployed from before: {}; `troupe undeploy {first}` removes the name",
+        "still deployed from an earlier version: {}; remove with `troupe undeploy {first}`",
         left.join(", ")
     ))
 }
 
-/// The names that the scripts send to, where neither a worker nor a program on the bus has them.
+/// Returns the names that scripts send to but that no worker or bus service has.
 async fn unserved(node: &Node, namespace: &Namespace, deployed: &[Deployed]) -> Vec<String> {
     let named = node.door.unserved(namespace, deployed);
     let mut services = node.door.listening(namespace, named).await;
@@ -183,7 +180,7 @@ async fn unserved(node: &Node, namespace: &Namespace, deployed: &[Deployed]) -> 
     services.into_iter().map(|service| service.name).collect()
 }
 
-/// Gives running instances the program that was just deployed.
+/// Migrates running instances to the programs that were just deployed.
 async fn migrate(node: &Node, namespace: &Namespace, deployed: &[Deployed]) -> Vec<MigratedView> {
     let wishes = Wishes::default();
     let migrated = node.door.migrate(namespace, deployed, &wishes, false).await;
@@ -196,8 +193,8 @@ async fn migrate(node: &Node, namespace: &Namespace, deployed: &[Deployed]) -> V
     }
 }
 
-/// The folders of the scripts and of what they import: editors replace a file more often than they write it, and
-/// an import that leads nowhere may soon lead somewhere.
+/// Watches the directories of the scripts and their imports. Watching files would miss editors that replace them, and
+/// imports that do not exist yet.
 struct Watched {
     watcher: RecommendedWatcher,
     folders: BTreeSet<PathBuf>,
@@ -208,7 +205,7 @@ impl Watched {
         let watcher = notify::recommended_watcher(move |event: notify::Result<notify::Event>| {
             let Ok(event) = event else { return };
             if !event.kind.is_access() && event.paths.iter().any(|path| is_script(path)) {
-                // The receiver is gone when the node stops.
+                // The receiver is dropped when the node stops.
                 let _ = changed.send(());
             }
         })?;
@@ -218,7 +215,7 @@ impl Watched {
         })
     }
 
-    /// Watches the folders of some files, too.
+    /// Adds the parent directories of `files` to the watch list.
     fn watch(&mut self, files: &[PathBuf]) {
         for folder in files.iter().map(|file| folder(file)) {
             if self.folders.contains(folder) {

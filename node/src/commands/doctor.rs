@@ -1,6 +1,5 @@
-//! `troupe doctor`: checks what a node with these settings needs on this machine, and the cluster where the node runs
-//! already, or of a node that is named; each with what was found and what to do. It changes nothing but a small file that
-//! it removes.
+//! `troupe doctor`: checks this machine and the cluster, and suggests fixes. Its only write is a temporary file for
+//! timing flushes.
 
 mod backlog;
 mod cluster;
@@ -15,31 +14,29 @@ use serde::Serialize;
 use crate::arguments::{self, DoctorArguments, Output};
 use crate::output;
 
-/// The variable that names a node of the cluster.
 const URL: &str = "TROUPE_URL";
 
-/// How a check came out.
+/// The result of a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 enum Verdict {
-    /// As it should be.
+    /// No problem.
     Good,
-    /// It works, and could bite.
+    /// Works now, but may cause problems.
     Doubtful,
-    /// It does not work.
+    /// Does not work.
     Bad,
 }
 
-/// One check.
+/// A completed check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 struct Check {
-    /// What was looked at.
+    /// The subject of the check.
     what: &'static str,
-    /// How it is.
     verdict: Verdict,
-    /// What was found.
+    /// The observation.
     found: String,
-    /// What to do, where something is to be done.
+    /// The suggested fix.
     #[serde(skip_serializing_if = "Option::is_none")]
     hint: Option<String>,
 }
@@ -70,10 +67,7 @@ impl Check {
     }
 }
 
-/// Checks, and prints what was found.
-///
-/// # Errors
-/// The settings cannot be read.
+/// Runs and prints the checks. The exit code is 1 if any verdict is bad.
 pub(super) fn run(arguments: &DoctorArguments) -> anyhow::Result<ExitCode> {
     let checks = match &arguments.url {
         Some(url) => [cluster::at(url), backlog::at(url)].concat(),
@@ -103,7 +97,7 @@ pub(super) fn run(arguments: &DoctorArguments) -> anyhow::Result<ExitCode> {
     })
 }
 
-/// The node that TROUPE_URL names, as it does for the commands that talk to a cluster.
+/// Parses `TROUPE_URL`, if it is set.
 fn url_of_environment() -> anyhow::Result<Option<String>> {
     match std::env::var(URL) {
         Ok(text) if !text.is_empty() => {

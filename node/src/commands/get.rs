@@ -1,4 +1,4 @@
-//! `troupe get`: status and state of one instance, linearisable unless `--local`.
+//! `troupe get`: prints the status and state of an instance. The read is linearizable unless `--local` is set.
 
 use api::{ErrorView, InstanceView, QueriedView};
 
@@ -6,10 +6,6 @@ use crate::arguments::{GetArguments, Output};
 use crate::client::{Client, instance, instance_path, segment};
 use crate::{calendar, output};
 
-/// Prints the instance.
-///
-/// # Errors
-/// There is no such instance, or the cluster cannot be reached.
 pub(super) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
     if let Some(name) = &arguments.query {
         return query(arguments, name);
@@ -32,7 +28,9 @@ pub(super) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
         output::line(&format!("waits at  {}:{}  {}", at.file, at.line, at.text));
     }
     if view.waits_for == ["limit"] {
-        output::line("waits for its place: the `limit` of its worker lets no more runs begin now");
+        output::line(
+            "waits for a free slot: the worker's `limit` option allows no more runs right now",
+        );
     } else if !view.waits_for.is_empty() {
         output::line(&format!("waits for {}", view.waits_for.join(", ")));
     }
@@ -41,7 +39,7 @@ pub(super) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
     }
     super::calls::listing::print(&view.calls);
     if view.undoes {
-        output::line("undoes    what a saga did");
+        output::line("undoing   the completed steps of a saga");
     }
     unresolved(&view.unresolved);
     output::line(&format!("run       {}", view.run));
@@ -81,17 +79,17 @@ pub(super) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Prints the side effects that a run has left in doubt.
+/// Prints a warning for each side effect that the run left unresolved.
 pub(super) fn unresolved(entries: &[api::UnresolvedView]) {
     for entry in entries {
         output::line(&format!("warning   {}", entry.message));
     }
 }
 
-/// Prints what a function of the worker says of the state.
+/// Calls a function of the worker's `query` option and prints the result.
 fn query(arguments: &GetArguments, query: &str) -> anyhow::Result<()> {
     let (name, key) = instance(&arguments.instance.instance);
-    let values = super::json::argument("the list of arguments", &arguments.args)?;
+    let values = super::json::argument("the argument list", &arguments.args)?;
     let path = format!(
         "/workers/{}/{}/query/{}?args={}{}",
         segment(name),
@@ -114,7 +112,7 @@ fn query(arguments: &GetArguments, query: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A script error with its stack, over several lines.
+/// Formats a script error with its stack trace.
 #[must_use]
 pub(super) fn failure(error: &ErrorView) -> String {
     let mut text = format!("[{}] {}", error.code, error.message);
@@ -122,7 +120,7 @@ pub(super) fn failure(error: &ErrorView) -> String {
         let place = format!("{}:{}:{}", frame.file, frame.line, frame.column);
         text.push_str(&format!("\n          at {} ({place})", frame.function));
     }
-    // A text, or a value without a `message`, is the message already.
+    // A thrown string, or a value without `message`, has already been printed as the message.
     let value = error.value.as_ref().map(api::JsonText::as_str);
     if let Some(value) = value.filter(|value| !value.starts_with('"') && *value != error.message) {
         text.push_str(&format!("\n          value {value}"));

@@ -1,4 +1,4 @@
-//! `troupe history`: what an instance received and did, step by step.
+//! `troupe history`: prints the steps of an instance, oldest first.
 
 use api::HistoryPage;
 
@@ -6,10 +6,6 @@ use crate::arguments::{Output, PageArguments};
 use crate::client::{Client, instance_path, segment};
 use crate::{calendar, output};
 
-/// Prints history, oldest first, up to the limit.
-///
-/// # Errors
-/// There is no such instance, or the cluster cannot be reached.
 pub(super) fn run(arguments: &PageArguments) -> anyhow::Result<()> {
     let client = Client::new(&arguments.instance.client);
     let base = format!("{}/history", instance_path(&arguments.instance.instance));
@@ -54,12 +50,12 @@ pub(super) fn run(arguments: &PageArguments) -> anyhow::Result<()> {
         rows,
     );
     if all.next.is_some() {
-        eprintln!("there are more: raise --limit");
+        eprintln!("more results are available; raise --limit");
     }
     Ok(())
 }
 
-/// A message, and below it each line of what was written and of errors.
+/// Formats a message, followed by the step's console output and errors.
 fn cell(message: &str, notes: &[String]) -> String {
     let lines = notes.iter().flat_map(|note| note.lines());
     let notes = lines.map(|line| format!("\n| {line}"));

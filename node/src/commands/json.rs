@@ -1,5 +1,4 @@
-//! What the command line is given to read: JSON as an argument, a file, or `-` for standard input. Errors point at the
-//! mistake. Leaves to others: decoding (`vm::data::decode_text`), what the value means.
+//! Reads JSON input from an argument, a file or standard input.
 
 use std::io::Read;
 use std::path::Path;
@@ -7,35 +6,27 @@ use std::path::Path;
 use anyhow::{Context, anyhow};
 use api::JsonText;
 
-/// Parses an argument that should be JSON.
-///
-/// # Errors
-/// It is not; the error shows where, and how a string must be quoted.
+/// Parses a JSON argument. `name` identifies the argument in the error.
 pub(super) fn argument(what: &str, text: &str) -> anyhow::Result<JsonText> {
     let text = given(text)?;
     JsonText::parse(&text).map_err(|error| {
         anyhow!(
-            "{what} is not JSON: {error}\nhint: quote it for the shell and quote its strings: '{{ \"type\": \"HELLO\" }}'"
+            "{what} is not valid JSON: {error}\nhint: use single quotes for the shell and double quotes for \
+             strings: '{{ \"type\": \"HELLO\" }}'"
         )
     })
 }
 
-/// The text that an argument is, or that standard input has for `-`.
-///
-/// # Errors
-/// Standard input cannot be read, or is no text.
+/// Returns the argument itself, or standard input for `-`.
 pub(super) fn given(argument: &str) -> anyhow::Result<String> {
     match argument {
         "-" => read(Path::new("-")),
-        // It may come from a file, by way of the shell.
+        // The shell may have substituted a file's content, including its byte order mark.
         typed => Ok(vm::data::decode_text(typed.as_bytes())?.into_owned()),
     }
 }
 
-/// The text of a file, or of standard input for `-`.
-///
-/// # Errors
-/// It cannot be read, or is no text; the error names it.
+/// Reads a text file, or standard input for `-`.
 pub(super) fn read(path: &Path) -> anyhow::Result<String> {
     let mut bytes = Vec::new();
     let (name, done) = if path == Path::new("-") {

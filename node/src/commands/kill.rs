@@ -1,5 +1,5 @@
-//! `troupe kill`: ends an instance. What it had sent stands; what waits in its mailbox starts the next run, or
-//! becomes dead letters.
+//! `troupe kill`: terminates an instance without undoing anything. Messages in its mailbox start the next run or become
+//! dead letters.
 
 use api::{Accepted, LeftView};
 
@@ -8,10 +8,6 @@ use crate::arguments::{InstanceArguments, Output};
 use crate::client::{Client, instance_path};
 use crate::output;
 
-/// Ends the instance.
-///
-/// # Errors
-/// There is no such instance, or the cluster cannot be reached.
 pub(super) fn run(arguments: &InstanceArguments) -> anyhow::Result<()> {
     let path = instance_path(&arguments.instance);
     let accepted = Client::new(&arguments.client).delete(&path);
@@ -20,25 +16,25 @@ pub(super) fn run(arguments: &InstanceArguments) -> anyhow::Result<()> {
     super::send::print(&accepted, arguments.client.output)?;
     if arguments.client.output == Output::Table {
         for left in accepted.left.iter().flat_map(left) {
-            output::line(&format!("left      {left}"));
+            output::line(&format!("note      {left}"));
         }
         accepted
             .left
             .iter()
             .for_each(|left| super::get::unresolved(&left.unresolved));
         output::line(
-            "killed    what waited in its mailbox starts its next run, or is among `troupe dead-letters list`",
+            "killed    messages in its mailbox start the next run or appear in `troupe dead-letters list`",
         );
     }
     Ok(())
 }
 
-/// What a killed run leaves to whoever killed it.
+/// Describes the saga steps and children that a killed run left behind.
 fn left(left: &LeftView) -> Vec<String> {
     let mut said = Vec::new();
     if left.undos > 0 {
         said.push(format!(
-            "{} of its saga not undone: `troupe cancel` would have done that",
+            "{} of its saga not undone; `troupe cancel` undoes steps, `troupe kill` does not",
             steps(left.undos)
         ));
     }
@@ -46,17 +42,18 @@ fn left(left: &LeftView) -> Vec<String> {
     said
 }
 
-/// What becomes of the children of a run that has ended.
+/// Describes what happens to the children of an ended run.
 pub(super) fn children(left: &LeftView) -> Vec<String> {
     let cancelled = left.cancelled.iter();
-    let cancelled =
-        cancelled.map(|child| format!("{child} is cancelled: its result was waited for"));
+    let cancelled = cancelled
+        .map(|child| format!("{child} was cancelled because the run was waiting for its result"));
     let running = left.running.iter();
-    let running = running.map(|child| format!("{child} goes on: `troupe cancel {child}` ends it"));
+    let running =
+        running.map(|child| format!("{child} keeps running; stop it with `troupe cancel {child}`"));
     let mut said: Vec<String> = cancelled.chain(running).collect();
     if left.earlier > 0 {
         said.push(format!(
-            "of {} earlier children those go on that have not ended",
+            "{} earlier children keep running unless they have already ended",
             left.earlier
         ));
     }

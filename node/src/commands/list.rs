@@ -1,4 +1,4 @@
-//! `troupe list`: instances of one worker or of all.
+//! `troupe list`: lists instances, instance counts or deployed workers.
 
 use api::{CountPage, InstancePage, ServedPage};
 use cluster::record::Standing;
@@ -7,10 +7,6 @@ use crate::arguments::{ListArguments, Output};
 use crate::client::{Client, segment};
 use crate::output;
 
-/// Prints instances, page by page, up to the limit.
-///
-/// # Errors
-/// The cluster cannot be reached.
 pub(super) fn run(arguments: &ListArguments) -> anyhow::Result<()> {
     let client = Client::new(&arguments.client);
     if arguments.deployed {
@@ -56,7 +52,7 @@ pub(super) fn run(arguments: &ListArguments) -> anyhow::Result<()> {
     }
     if all.instances.is_empty() {
         if let Some(name) = arguments.name.as_ref().filter(|_| is_filtered(arguments)) {
-            // A name that no worker has is a mistake, and not a filter that chose nothing.
+            // Report an unknown worker name as an error rather than as an empty result.
             let any = format!("/workers/{}/instances?limit=1", segment(name));
             client.get::<InstancePage>(&any)?;
         }
@@ -72,7 +68,7 @@ pub(super) fn run(arguments: &ListArguments) -> anyhow::Result<()> {
     });
     output::table(&["instance", "status", "step", "shard"], rows);
     if all.next.is_some() {
-        eprintln!("there are more: raise --limit");
+        eprintln!("more results are available; raise --limit");
     }
     Ok(())
 }
@@ -81,10 +77,10 @@ fn is_filtered(arguments: &ListArguments) -> bool {
     arguments.status.is_some() || !arguments.labels.is_empty()
 }
 
-/// What is said where no instance is listed.
+/// Returns the message for an empty list.
 fn nothing(arguments: &ListArguments) -> String {
     if !is_filtered(arguments) {
-        return "there is no such instance; `troupe list --deployed` shows the workers".to_owned();
+        return "no instances found; `troupe list --deployed` lists the workers".to_owned();
     }
     let of = arguments.name.as_ref();
     let of = of.map_or_else(String::new, |name| format!(" of {name}"));
@@ -95,7 +91,7 @@ fn nothing(arguments: &ListArguments) -> String {
     format!("no instance{of} {}", all.join(" and "))
 }
 
-/// Prints how many instances do what.
+/// Prints the number of instances of each worker by status.
 fn count(client: &Client, arguments: &ListArguments) -> anyhow::Result<()> {
     let mut page: CountPage = client.get("/instances/counts")?;
     if let Some(name) = &arguments.name {
@@ -119,14 +115,13 @@ fn count(client: &Client, arguments: &ListArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Prints the workers that serve names.
 fn deployed(client: &Client, form: Output) -> anyhow::Result<()> {
     let page: ServedPage = client.get("/programs")?;
     if form == Output::Json {
         return output::json(&page);
     }
     if page.workers.is_empty() {
-        eprintln!("nothing is deployed; `troupe deploy FILE` installs workers");
+        eprintln!("no workers are deployed; deploy one with `troupe deploy FILE`");
     }
     let rows = page.workers.iter().map(|served| {
         vec![

@@ -1,5 +1,4 @@
-//! `troupe logs`: what an instance wrote with `console.log`, and its errors, from its history; `--follow` goes
-//! on as it comes and resumes by itself when the node that it talks to goes away.
+//! `troupe logs`: prints an instance's console output and errors from its history. `--follow` reconnects automatically.
 
 use std::time::Duration;
 
@@ -10,13 +9,9 @@ use crate::arguments::{LogsArguments, Output};
 use crate::client::{Client, instance_path};
 use crate::{calendar, output};
 
-/// How long to wait before a broken stream is opened again.
+/// The delay before reconnecting.
 const RESUME_AFTER: Duration = Duration::from_millis(500);
 
-/// Prints the lines, oldest first.
-///
-/// # Errors
-/// There is no such instance, or the cluster cannot be reached.
 pub(super) fn run(arguments: &LogsArguments) -> anyhow::Result<()> {
     let client = Client::new(&arguments.instance.client);
     let path = format!("{}/history", instance_path(&arguments.instance.instance));
@@ -50,13 +45,13 @@ fn follow(client: &Client, path: &str, mut cursor: String, form: Output) -> anyh
             if refused.is_some_and(|problem| !problem.is_passing()) {
                 return Err(error);
             }
-            eprintln!("{error}; trying again");
+            eprintln!("{error}; retrying");
         }
         std::thread::sleep(RESUME_AFTER);
     }
 }
 
-/// A line for each line of text; those after the first of a call stand below its text.
+/// Prints a step's log entries. Continuation lines are indented instead of timestamped.
 fn print(event: &HistoryEvent, form: Output) {
     for note in &event.notes {
         if form == Output::Json {

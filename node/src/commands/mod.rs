@@ -1,5 +1,4 @@
-//! The commands, one file each. Those that act on a cluster are clients of its HTTP interface; the
-//! others run something here.
+//! Implements the commands. Those that act on a cluster use its HTTP API; the others run locally.
 
 use std::process::ExitCode;
 
@@ -45,18 +44,17 @@ mod run;
 mod schedules;
 mod secrets;
 mod send;
-pub(super) mod services;
-pub(crate) mod sources;
+mod services;
 mod start;
 mod test;
-pub mod trace;
+mod trace;
 mod types;
 mod undeploy;
 mod waiting;
 mod watch;
 mod whoami;
 
-/// Carries out a command: 0 it did, 1 it failed, 2 it was used wrongly.
+/// Runs a command. The exit code is 0 on success, 1 on failure and 2 for invalid usage.
 #[must_use]
 pub fn run(arguments: &Arguments) -> ExitCode {
     match carry_out(&arguments.command) {
@@ -125,14 +123,14 @@ fn carry_out(command: &Command) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// The runtime of commands that run a node here.
+/// Creates the async runtime for commands that need one.
 fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
     Ok(tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()?)
 }
 
-/// Waits for an interrupt or a request to terminate.
+/// Waits for `SIGINT` or `SIGTERM`.
 async fn signal() -> anyhow::Result<()> {
     let (mut interrupt, mut terminate) = (
         on_signal(SignalKind::interrupt())?,

@@ -1,4 +1,4 @@
-//! `troupe new NAME`: a folder with a worker, its test, and the types that editors need, in JavaScript or TypeScript.
+//! `troupe new`: creates a JavaScript or TypeScript project with a worker, a test and type declarations.
 
 use std::path::Path;
 
@@ -7,10 +7,10 @@ use anyhow::{Context, bail};
 use crate::arguments::NewArguments;
 use crate::output;
 
-/// Files with their texts.
+/// Pairs of file name and content.
 type Files = [(&'static str, &'static str)];
 
-/// What every folder has besides its README.
+/// The files common to both languages, except the README.
 const FILES: &Files = &[
     (
         "messages.jsonl",
@@ -39,20 +39,16 @@ const TYPESCRIPT: &Files = &[
     ("tsconfig.json", include_str!("../templates/tsconfig.json")),
 ];
 
-/// Speaks of the files in JavaScript; `NAME` is the folder's.
+/// The README for JavaScript. `NAME` is replaced with the directory's name.
 const README: &str = include_str!("../templates/README.md");
 
-/// Makes the folder.
-///
-/// # Errors
-/// It is there and not empty, or cannot be written.
 pub(super) fn run(arguments: &NewArguments) -> anyhow::Result<()> {
     let folder = &arguments.name;
     let shown = folder.display();
-    if !is_free(folder).with_context(|| format!("cannot make `{shown}`"))? {
-        bail!("`{shown}` is there and not empty: name another folder, or empty it first");
+    if !is_free(folder).with_context(|| format!("cannot create `{shown}`"))? {
+        bail!("`{shown}` already exists and is not empty; choose another directory");
     }
-    std::fs::create_dir_all(folder).with_context(|| format!("cannot make `{shown}`"))?;
+    std::fs::create_dir_all(folder).with_context(|| format!("cannot create `{shown}`"))?;
     let (files, end) = match arguments.typescript {
         true => (TYPESCRIPT, "ts"),
         false => (JAVASCRIPT, "js"),
@@ -68,7 +64,7 @@ pub(super) fn run(arguments: &NewArguments) -> anyhow::Result<()> {
     let name = name.file_name().unwrap_or_default().to_string_lossy();
     write("README.md", &readme(&name, arguments.typescript))?;
     output::line(&format!(
-        "made {shown} with a worker, its test and types for editors; next:\n"
+        "created {shown} with a worker, a test and type declarations. Next steps:\n"
     ));
     for (command, what) in next(&shown.to_string(), end) {
         output::line(format!("  {command:<50}{what}").trim_end());
@@ -76,18 +72,18 @@ pub(super) fn run(arguments: &NewArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What to type next, and what it does.
+/// Returns the suggested commands and their descriptions.
 fn next(folder: &str, end: &str) -> [(String, String); 4] {
     [
         (format!("cd {}", quoted(folder)), String::new()),
-        ("troupe test".to_owned(), format!("runs counter.test.{end}")),
+        ("troupe test".to_owned(), format!("run counter.test.{end}")),
         (
             format!("troupe run counter.{end} --messages messages.jsonl"),
-            "one instance, here".to_owned(),
+            "run one instance locally".to_owned(),
         ),
         (
             format!("troupe dev counter.{end}"),
-            "a node on port 7070".to_owned(),
+            "start a node on port 7070".to_owned(),
         ),
     ]
 }
@@ -103,10 +99,10 @@ fn readme(name: &str, typescript: bool) -> String {
     text.replace("NAME", name)
 }
 
-/// A path as a shell takes it: in single quotes where it has more than letters, digits and a few signs.
+/// Quotes a path for the shell if it contains special characters.
 fn quoted(path: &str) -> String {
     let is_plain = |letter: char| letter.is_alphanumeric() || "-_./+,@%:=".contains(letter);
-    // One that begins like an option is one behind `./`.
+    // A leading `-` would be parsed as an option.
     let path = match path.starts_with('-') {
         true => format!("./{path}"),
         false => path.to_owned(),
@@ -117,7 +113,7 @@ fn quoted(path: &str) -> String {
     }
 }
 
-/// Whether there is nothing in the folder.
+/// Returns whether the directory is empty or does not exist.
 fn is_free(folder: &Path) -> std::io::Result<bool> {
     match std::fs::read_dir(folder) {
         Ok(mut entries) => Ok(entries.next().is_none()),

@@ -1,5 +1,4 @@
-//! `troupe outbox`: what a root instance put out; `--follow` goes on as it comes and resumes by itself
-//! when the node that it talks to goes away.
+//! `troupe outbox`: prints the messages that a root instance sent to its outbox. `--follow` reconnects automatically.
 
 use std::time::Duration;
 
@@ -9,14 +8,9 @@ use crate::arguments::{OutboxArguments, Output};
 use crate::client::{Client, instance_path, segment};
 use crate::{calendar, output};
 
-/// How long to wait before a broken stream is opened again.
+/// The delay before reconnecting.
 const RESUME_AFTER: Duration = Duration::from_millis(500);
 
-/// Prints the output.
-///
-/// # Errors
-/// There is no such instance, the cluster cannot be reached at first, or the place to resume is no
-/// longer kept.
 pub(super) fn run(arguments: &OutboxArguments) -> anyhow::Result<()> {
     let client = Client::new(&arguments.page.instance.client);
     let path = format!(
@@ -47,11 +41,11 @@ pub(super) fn run(arguments: &OutboxArguments) -> anyhow::Result<()> {
         }
     }
     if has_more {
-        eprintln!("there are more: raise --limit");
+        eprintln!("more results are available; raise --limit");
     }
     if printed == 0 && form == Output::Table {
         eprintln!(
-            "{} has put out nothing yet",
+            "the outbox of {} is empty",
             arguments.page.instance.instance
         );
     }
@@ -80,7 +74,7 @@ fn follow(
             if refused.is_some_and(|problem| !problem.is_passing()) {
                 return Err(error);
             }
-            eprintln!("{error}; trying again");
+            eprintln!("{error}; retrying");
         }
         std::thread::sleep(RESUME_AFTER);
     }

@@ -1,5 +1,5 @@
-//! `troupe pause` and `troupe resume`: an instance takes nothing until it is told to go on. What comes waits in
-//! its mailbox, its timers stay due, and it keeps its state.
+//! `troupe pause` and `troupe resume`. A paused instance keeps its state; its messages and due timers wait until it is
+//! resumed.
 
 use api::InstanceView;
 
@@ -8,26 +8,19 @@ use crate::arguments::{InstanceArguments, Output};
 use crate::client::{Client, instance_path};
 use crate::output;
 
-/// Lets the instance hold still.
-///
-/// # Errors
-/// There is no such instance, it has ended, or the cluster cannot be reached.
+/// Pauses the instance.
 pub(super) fn run(arguments: &InstanceArguments) -> anyhow::Result<()> {
     let view = post(arguments, "pause")?;
     if arguments.client.output == Output::Table {
         let (name, key) = (&view.name, &view.key);
         output::line(&format!(
-            "paused    {name}/{key}: `troupe resume {name}/{key}` lets it go on; {} messages wait",
+            "paused    {name}/{key}: {} messages queued; resume with `troupe resume {name}/{key}`",
             view.mailbox
         ));
     }
     Ok(())
 }
 
-/// Lets it go on.
-///
-/// # Errors
-/// As for [`run`].
 pub(super) fn resume(arguments: &InstanceArguments) -> anyhow::Result<()> {
     let view = post(arguments, "resume")?;
     if arguments.client.output == Output::Table {

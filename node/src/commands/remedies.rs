@@ -1,11 +1,11 @@
-//! What authors can do about instances that would keep an old script. Comes after a dry run, a deploy or `check --against`.
+//! Prints how to fix instances that cannot migrate, for `deploy`, `rollback` and `check --against`.
 
 use crate::output;
 
-/// Letters that are shown of a line.
+/// The maximum length of a source line, in characters.
 const LINE_LETTERS: usize = 100;
 
-/// Shows what helps instances that stay, each remedy once, with the first line of an old script that it is for.
+/// Prints each distinct remedy once, with the first line of the old script that needs it.
 pub(super) fn remedies<'a>(waits: impl Iterator<Item = (&'a str, &'a str, &'a str)>) {
     let mut told: Vec<&str> = Vec::new();
     for (at, text, remedy) in waits {
@@ -16,6 +16,6 @@ pub(super) fn remedies<'a>(waits: impl Iterator<Item = (&'a str, &'a str, &'a st
         }
     }
     if told.iter().any(|remedy| remedy.contains("--")) {
-        eprintln!("the flags are those of `troupe deploy --migrate`");
+        eprintln!("these flags belong to `troupe deploy --migrate`");
     }
 }

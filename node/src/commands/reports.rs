@@ -1,6 +1,6 @@
-//! What workers write and how they fail, as it happens: lines of `troupe dev`. Comes after the news of each shard;
-//! before the terminal. Guarantees: never slows the node: who writes faster than lines are read loses lines, and is
-//! told how many. Leaves to others: what was written before (`troupe logs`).
+//! Streams the console output and failures of workers to the terminal for `troupe dev`.
+//!
+//! It never slows the node down: if printing falls behind, it skips turns and reports how many.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,15 +18,15 @@ use transport::ShardId;
 
 use crate::output;
 
-/// How long to wait for the node to hold a shard.
+/// The polling interval while the node's shards are starting.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// Prints the lines of all shards until what is returned is dropped.
+/// Prints the output of all shards until the returned set is dropped.
 pub(super) fn follow(door: &Arc<Door>) -> JoinSet<()> {
     let mut all = JoinSet::new();
     let door = Arc::clone(door);
     all.spawn(async move {
-        // A new node has no shards for a moment.
+        // A new node has no shards at first.
         while door.shards().is_empty() {
             tokio::time::sleep(PAUSE).await;
         }
@@ -52,7 +52,7 @@ async fn of_shard(door: Arc<Door>, shard: ShardId) {
             Ok(_) => {}
             Err(RecvError::Lagged(count)) => {
                 output::line(&format!(
-                    "… and what {count} turns wrote: `troupe logs` has it"
+                    "… skipped the output of {count} turns; see `troupe logs`"
                 ));
             }
             Err(RecvError::Closed) => return,
@@ -66,7 +66,7 @@ async fn report(door: &Door, shard: ShardId, turn: &TurnNews) {
         from: turn.step,
         limit: 1,
     };
-    // What was told has been applied here.
+    // A local read suffices: this node applied the turn before it published the event.
     let Ok(found) = door.ask(shard, step, Consistency::Local).await else {
         return;
     };
@@ -81,6 +81,8 @@ async fn report(door: &Door, shard: ShardId, turn: &TurnNews) {
     if matches!(turn.outcome, TurnOutcome::Trapped(_)) && event.input == "message" {
         let message = event.message.as_ref().map_or("null", JsonText::as_str);
         let message = output::shortened(message, 100);
-        output::line(&format!("{name}: undone; a dead letter: {message}"));
+        output::line(&format!(
+            "{name}: turn rolled back; the message is now a dead letter: {message}"
+        ));
     }
 }

@@ -1,4 +1,4 @@
-//! `troupe restart`: a new run of an instance in the script that is deployed now, with the state that it had.
+//! `troupe restart`: starts a new run of an instance on the deployed script, keeping its state.
 
 use api::InstanceView;
 
@@ -6,10 +6,6 @@ use crate::arguments::{InstanceArguments, Output};
 use crate::client::{Client, instance_path};
 use crate::output;
 
-/// Begins the new run, and shows what it began with.
-///
-/// # Errors
-/// There is no such instance, it has completed, or the cluster cannot be reached.
 pub(super) fn run(arguments: &InstanceArguments) -> anyhow::Result<()> {
     let path = format!("{}/restart", instance_path(&arguments.instance));
     let view: InstanceView = Client::new(&arguments.client).post(&path, &(), None)?;
@@ -25,13 +21,14 @@ pub(super) fn run(arguments: &InstanceArguments) -> anyhow::Result<()> {
     super::get::unresolved(&view.unresolved);
     if view.unresolved.iter().any(api::UnresolvedView::has_undo) {
         output::line(
-            "note      a restart does not undo the steps of a saga; `troupe cancel` before it does",
+            "note      a restart does not undo saga steps; to undo them, run `troupe cancel` first",
         );
     }
-    // An instance that works may have an error too: of a message that waited and was passed over.
+    // A running instance can also have an error, from a queued message that failed and was skipped.
     match view.error.as_ref().filter(|_| view.status == "failed") {
         Some(error) => Err(anyhow::anyhow!(
-            "{}\nhint: the new run failed at its start; the state is kept: mend the script, deploy it, restart again",
+            "{}\nhint: the new run failed at startup, but the state is kept; fix the script, deploy it, and \
+             restart again",
             super::get::failure(error)
         )),
         None => Ok(()),

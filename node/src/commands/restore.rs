@@ -1,4 +1,4 @@
-//! `troupe restore`: makes a new cluster of one node from a backup, offline, or only checks the file.
+//! `troupe restore`: verifies a backup and creates the data directory of a new single-node cluster from it, offline.
 
 use std::path::Path;
 
@@ -10,7 +10,7 @@ use server::restoring;
 use crate::arguments::{Output, RestoreArguments};
 use crate::{calendar, output};
 
-/// What is said of a backup.
+/// The printed summary of a backup.
 #[derive(Debug, Serialize)]
 pub(super) struct Shown {
     file: String,
@@ -43,14 +43,13 @@ impl Shown {
     }
 }
 
-/// Prints what a backup holds.
 pub(super) fn show(how: Output, shown: &Shown) -> anyhow::Result<()> {
     if how == Output::Json {
         return output::json(shown);
     }
     output::line(&format!(
-        "{}: whole\n  cluster   {} ({})\n  cut       {}, begun {}, by {}\n  holds     {} shards, {} records, \
-         {} entries of the log, {} bytes",
+        "{}: complete\n  cluster   {} ({})\n  cut       {}, started {}, by {}\n  contents  {} shards, {} records, \
+         {} log entries, {} bytes",
         shown.file,
         shown.cluster,
         shown.cluster_id,
@@ -65,7 +64,7 @@ pub(super) fn show(how: Output, shown: &Shown) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What was made.
+/// The JSON output of a restore.
 #[derive(Debug, Serialize)]
 struct Made {
     cluster: String,
@@ -74,10 +73,6 @@ struct Made {
     from: Shown,
 }
 
-/// Restores, or checks.
-///
-/// # Errors
-/// The file is damaged, not whole, or of another format; the folder is not empty or cannot be written.
 pub(super) fn run(arguments: &RestoreArguments) -> anyhow::Result<()> {
     let bar = progress(&arguments.file, "checked")?;
     let summary = restoring::check(&arguments.file, |bytes| bar.set_position(bytes))?;
@@ -108,7 +103,7 @@ fn told(arguments: &RestoreArguments, restored: &Restored, from: Shown) -> anyho
         });
     }
     output::line(&format!(
-        "restored {} ({}) from the cut {} of {}\nstart it: troupe node --data {data} --cluster {}",
+        "restored {} ({}) from cut {} of {}\nstart it with: troupe node --data {data} --cluster {}",
         restored.name, restored.cluster, from.cut, from.made_at, restored.name
     ));
     Ok(())

@@ -1,4 +1,4 @@
-//! `troupe result`: what a run completed with, as JSON; with `--wait` once it has ended.
+//! `troupe result`: prints the result of a completed run as JSON.
 
 use anyhow::bail;
 use api::InstanceView;
@@ -7,16 +7,13 @@ use crate::arguments::{Output, ResultArguments};
 use crate::client::{Client, instance_path};
 use crate::output;
 
-/// Prints the result.
-///
-/// # Errors
-/// There is no such instance, it has not ended, it failed or was killed.
+/// Prints the result. Fails if the run is still active, failed, or was killed or cancelled.
 pub(super) fn run(arguments: &ResultArguments) -> anyhow::Result<()> {
     let client = Client::new(&arguments.instance.client);
     let path = instance_path(&arguments.instance.instance);
     let mut view: InstanceView = client.get(&path)?;
     while arguments.wait && !has_ended(&view) {
-        // The next step may be its last.
+        // Wait for the next step, which may end the run.
         let after = format!("{path}/history?cursor={}", view.step + 1);
         client.follow(&after, None, |_| Ok(false))?;
         view = client.get(&path)?;
@@ -25,10 +22,10 @@ pub(super) fn run(arguments: &ResultArguments) -> anyhow::Result<()> {
     match (view.status.as_str(), &view.error) {
         ("completed", _) => {}
         ("failed", Some(error)) => bail!("{name} failed: {}", super::get::failure(error)),
-        (status, _) if has_ended(&view) => bail!("{name} was {status}: it has no result"),
+        (status, _) if has_ended(&view) => bail!("{name} was {status} and has no result"),
         (status, _) => bail!(
-            "{name} has not ended: it is {status}\nhint: `--wait` waits for its end, `troupe get {name}` \
-             shows its state"
+            "{name} has not ended (status: {status})\nhint: pass `--wait` to wait for it, or see its state with \
+             `troupe get {name}`"
         ),
     }
     match (&view.result, arguments.instance.client.output) {
@@ -39,7 +36,6 @@ pub(super) fn run(arguments: &ResultArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Whether a run is over.
 pub(super) fn has_ended(view: &InstanceView) -> bool {
     matches!(
         view.status.as_str(),

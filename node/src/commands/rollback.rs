@@ -1,4 +1,4 @@
-//! `troupe rollback`: the program that served a name before serves it again, also its running instances.
+//! `troupe rollback`: reverts a worker to its previous program and migrates its running instances back.
 
 use std::process::ExitCode;
 
@@ -9,10 +9,6 @@ use crate::arguments::{Output, RollbackArguments};
 use crate::client::{Client, segment};
 use crate::output;
 
-/// Takes the last deploy of a worker back.
-///
-/// # Errors
-/// No earlier program is known, or the cluster refuses.
 pub(super) fn run(arguments: &RollbackArguments) -> anyhow::Result<ExitCode> {
     let client = Client::moving(&arguments.client);
     let request = arguments.words.request(arguments.dry_run);
@@ -34,7 +30,7 @@ pub(super) fn run(arguments: &RollbackArguments) -> anyhow::Result<ExitCode> {
     }
     let served = &response.served;
     output::line(&format!(
-        "{} is served by the program {} of {} again",
+        "rolled {} back to program {} from {}",
         served.worker.name,
         &served.program[..12.min(served.program.len())],
         served.file

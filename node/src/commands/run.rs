@@ -1,5 +1,7 @@
-//! `troupe run`: one instance here, on a virtual clock, with the workers of its module. Standard output is
-//! one JSON line for each send and a last one with the outcome; everything else goes to standard error.
+//! `troupe run`: runs one instance locally on a virtual clock, with the other workers of its script.
+//!
+//! Standard output has one JSON line per sent message and a final line with the outcome. Everything else goes to
+//! standard error.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -12,21 +14,17 @@ use vm::data::messages::{TimedMessage, listed, parse_messages};
 use vm::limits::Limit;
 use vm::{BuildLimits, Limits};
 
-use super::sources::Folder;
 use crate::arguments::RunArguments;
+use crate::sources::Folder;
 use crate::{calendar, output, script_errors};
 
-/// Keys that a note names at most.
+/// The maximum number of keys to list in a note.
 const KEYS_SHOWN: usize = 5;
 
-/// The exit code of a script that does not compile and of arguments that cannot be meant.
+/// The exit code for a compile error or an invalid argument.
 const USAGE: u8 = 2;
 
-/// Runs the instance: 0, or 1 where the worker failed, or 2 where the script does not compile or an
-/// argument is wrong.
-///
-/// # Errors
-/// A file cannot be read.
+/// Runs the instance. The exit code is 1 if the worker fails.
 pub(super) fn run(arguments: &RunArguments) -> anyhow::Result<ExitCode> {
     let (folder, entries) = Folder::of(std::slice::from_ref(&arguments.file))?;
     let compiled = match compiler::compile_files(&entries[0], &folder, &BuildLimits::default()) {
@@ -63,7 +61,7 @@ fn carry_out(
     let (events, end) = match started {
         Ok(ended) => ended,
         Err(error @ RunError::WhichWorker { .. }) => {
-            return usage(&anyhow!("{error}\nhint: `--worker NAME` says which"));
+            return usage(&anyhow!("{error}\nhint: choose one with `--worker NAME`"));
         }
         Err(error) => return usage(&error.into()),
     };
@@ -82,7 +80,7 @@ fn carry_out(
     })
 }
 
-/// Prints to standard error what is no output of the run.
+/// Prints console output, dead letters, failures and late replies to standard error.
 fn remark(event: &Event, compiled: &compiler::Compiled) {
     match event {
         Event::Console { worker, line, .. } => {
@@ -105,7 +103,7 @@ fn remark(event: &Event, compiled: &compiler::Compiled) {
             restarts_at_ms,
             at_ms,
         } => {
-            let rest = restarts_at_ms.map(|at| format!("; it goes on at {at} ms"));
+            let rest = restarts_at_ms.map(|at| format!("; resumes at {at} ms"));
             let names = compiled.program.sources().iter();
             let files: Vec<(&str, &vm::Source)> = names
                 .map(|source| source.name.as_str())
@@ -124,7 +122,7 @@ fn remark(event: &Event, compiled: &compiler::Compiled) {
     }
 }
 
-/// Says where a cluster would give the messages to other instances than the one that runs here.
+/// Warns if a cluster would reject the messages, or route them to several instances by key.
 fn note_keys(program: &vm::Program, root: &sandbox::Address, messages: &[TimedMessage]) {
     let name = root.name();
     if !program
@@ -139,7 +137,8 @@ fn note_keys(program: &vm::Program, root: &sandbox::Address, messages: &[TimedMe
             Ok(key) => drop(keys.insert(key)),
             Err(error) => {
                 eprintln!(
-                    "note: a cluster would refuse message {} to {name}: its `key` has none for it: {error}",
+                    "note: a cluster would reject message {} to {name} because its `key` function returns no key: \
+                     {error}",
                     at + 1
                 );
                 break;
@@ -150,8 +149,8 @@ fn note_keys(program: &vm::Program, root: &sandbox::Address, messages: &[TimedMe
         let shown: Vec<&str> = keys.iter().take(KEYS_SHOWN).map(String::as_str).collect();
         let more = if keys.len() > KEYS_SHOWN { ", …" } else { "" };
         eprintln!(
-            "note: {name} has a `key`: a cluster would give these messages to {} instances ({}{more}), here all go \
-             to {root}; `--key K` says which instance is run, and takes all messages for it",
+            "note: a cluster would route these messages to {} instances of {name} by `key` ({}{more}), but here \
+             all go to {root}; pass `--key KEY` to choose the instance that receives them",
             keys.len(),
             shown.join(", ")
         );
@@ -162,7 +161,7 @@ fn prepare(arguments: &RunArguments) -> anyhow::Result<(RunOptions, Vec<TimedMes
     let limits = Limits::default();
     let config = match &arguments.config {
         Some(text) => vm::Data::from_exact_json(&super::json::given(text)?, &limits)
-            .map_err(|error| anyhow::anyhow!("--config is not JSON: {error}"))?,
+            .map_err(|error| anyhow::anyhow!("--config is not valid JSON: {error}"))?,
         None => vm::Data::Undefined,
     };
     let options = RunOptions {
@@ -181,7 +180,7 @@ fn prepare(arguments: &RunArguments) -> anyhow::Result<(RunOptions, Vec<TimedMes
     for (at, message) in messages.iter().enumerate() {
         anyhow::ensure!(
             u64::from(message.body.shape().byte_count) <= limits.message_bytes,
-            "message {} is too large, and a cluster refuses it: {}",
+            "message {} is too large for a cluster: {}",
             at + 1,
             Limit::MessageBytes.message(&limits)
         );
@@ -189,8 +188,8 @@ fn prepare(arguments: &RunArguments) -> anyhow::Result<(RunOptions, Vec<TimedMes
     Ok((options, messages))
 }
 
-/// The messages of a file. Where it is one array over several lines, or in a `.json` file, its items are meant; else each
-/// line is a message.
+/// Reads the messages of a file. A single array that spans several lines, or is in a `.json` file, is a list of
+/// messages.
 fn messages(path: &Path, limits: &Limits) -> anyhow::Result<Vec<TimedMessage>> {
     let shown = || path.display().to_string();
     let text = super::json::read(path)?;
@@ -204,24 +203,24 @@ fn messages(path: &Path, limits: &Limits) -> anyhow::Result<Vec<TimedMessage>> {
         return Ok(messages);
     };
     eprintln!(
-        "note: {} is one JSON array: each of its {} items is a message; `[[…]]` is a message that is an array",
+        "note: {} is one JSON array, so each of its {} items is a message; write `[[…]]` to send an array",
         path.display(),
         items.len()
     );
     Ok(items)
 }
 
-/// Numbers that are a day of this century in seconds, and one of 1970 in milliseconds.
+/// Numbers that are dates of this century if read as seconds, but of early 1970 if read as milliseconds.
 const LIKELY_SECONDS: std::ops::Range<u64> = 946_684_800..4_102_444_800;
 
-/// A moment as milliseconds since 1970: a date with time, or the number itself.
+/// Parses `--now`, a timestamp or a number of milliseconds since 1970.
 fn moment(text: &str) -> anyhow::Result<u64> {
     let Ok(number) = text.parse() else {
         return calendar::milliseconds(text).context("--now");
     };
     if LIKELY_SECONDS.contains(&number) {
         eprintln!(
-            "note: --now {number} is in milliseconds, so the run begins on {}; `--now {number}000` begins on {}",
+            "note: --now {number} is read as milliseconds, so the run starts at {}; `--now {number}000` starts at {}",
             calendar::iso(number),
             calendar::iso(number * 1000)
         );

@@ -1,4 +1,4 @@
-//! `troupe schedules`: when the clock starts workers, and how operators steer that.
+//! `troupe schedules`: lists, pauses, resumes, triggers and backfills schedules.
 
 use api::{BackfillRequest, MissedView, SchedulePage, ScheduleView, ScheduledRuns};
 
@@ -10,10 +10,6 @@ use crate::calendar;
 use crate::client::{Client, segment};
 use crate::output;
 
-/// Lists schedules, or steers one.
-///
-/// # Errors
-/// There is no such schedule, or the cluster refuses or cannot be reached.
 pub(super) fn run(arguments: &SchedulesArguments) -> anyhow::Result<()> {
     match &arguments.command {
         None => list(&arguments.client),
@@ -29,7 +25,7 @@ fn list(client: &ClientArguments) -> anyhow::Result<()> {
     match client.output {
         Output::Json => return output::json(&page),
         Output::Table if page.schedules.is_empty() => {
-            eprintln!("no worker that is deployed has a `schedule`");
+            eprintln!("no deployed worker has a `schedule` option");
         }
         Output::Table => show(&page.schedules),
     }
@@ -72,7 +68,7 @@ fn show_runs(client: &ClientArguments, runs: &ScheduledRuns) -> anyhow::Result<(
         return output::json(runs);
     }
     if runs.runs.is_empty() {
-        eprintln!("the schedule has no time in between");
+        eprintln!("the schedule has no times in this range");
     }
     for run in &runs.runs {
         output::line(run);
@@ -80,7 +76,8 @@ fn show_runs(client: &ClientArguments, runs: &ScheduledRuns) -> anyhow::Result<(
     if runs.earlier > 0 {
         let all = runs.runs.len();
         eprintln!(
-            "note: {} of {all} were there before, and nothing was started for them: a second has one run at most",
+            "note: {} of {all} runs already existed and were not started again; a schedule has at most one run \
+             per second",
             runs.earlier
         );
     }
@@ -91,11 +88,11 @@ fn or_none(text: &Option<String>) -> String {
     text.clone().unwrap_or_else(|| "-".to_owned())
 }
 
-/// What became of the last time.
+/// Describes the outcome of the last scheduled time.
 fn its_run(schedule: &ScheduleView) -> String {
     let is_last = |times: &MissedView| Some(&times.last) == schedule.last.as_ref();
     match (&schedule.left_out_for, &schedule.last_status) {
-        (Some(works), _) => format!("left out: {works} still works"),
+        (Some(works), _) => format!("skipped: {works} is still running"),
         (None, None) if schedule.missed.iter().any(is_last) => "missed".to_owned(),
         (None, status) => or_none(status),
     }
@@ -109,7 +106,7 @@ fn missed_note(name: &str, times: &MissedView) -> String {
     };
     let why = match times.reason.as_str() {
         "unavailable" => "its shard was unavailable",
-        "overlap" => "an earlier run was still working",
+        "overlap" => "an earlier run was still active",
         "paused" => "the schedule was paused",
         other => other,
     };
@@ -130,14 +127,16 @@ fn show(schedules: &[ScheduleView]) {
             its_run(schedule),
         ]
     });
-    output::table(&["worker", "schedule", "next", "last", "its run"], rows);
+    output::table(&["worker", "schedule", "next", "last", "last status"], rows);
     for schedule in schedules {
         for times in &schedule.missed {
             eprintln!("{}", missed_note(&schedule.name, times));
         }
     }
     if schedules.iter().any(|schedule| !schedule.missed.is_empty()) {
-        eprintln!("hint: `troupe schedules backfill NAME --from TIME --to TIME` starts their runs");
+        eprintln!(
+            "hint: start the missed runs with `troupe schedules backfill NAME --from TIME --to TIME`"
+        );
     }
 }
 
@@ -155,7 +154,7 @@ mod tests {
         let left_out = view(r#", "left_out_for": "A/2026-01-01T00:00:00Z""#);
         assert_eq!(
             its_run(&left_out),
-            "left out: A/2026-01-01T00:00:00Z still works"
+            "skipped: A/2026-01-01T00:00:00Z is still running"
         );
         assert_eq!(its_run(&view(r#", "last_status": "failed""#)), "failed");
         assert_eq!(its_run(&view("")), "-");

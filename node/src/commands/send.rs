@@ -1,5 +1,4 @@
-//! `troupe send`: one message to a worker or an instance. Returns when it is on a quorum's disks, or
-//! later as `--wait` says.
+//! `troupe send`: sends a message to a worker or instance, and waits for the event that `--wait` specifies.
 
 use anyhow::bail;
 use api::{Accepted, MessageView};
@@ -8,10 +7,6 @@ use crate::arguments::{Output, SendArguments, Wait};
 use crate::client::{Client, instance, segment};
 use crate::output;
 
-/// Sends the message.
-///
-/// # Errors
-/// The message is not JSON, or the cluster refuses it.
 pub(super) fn run(arguments: &SendArguments) -> anyhow::Result<()> {
     let message = super::json::argument("the message", &arguments.message)?;
     let (name, key) = instance(&arguments.target);
@@ -44,7 +39,7 @@ pub(super) fn run(arguments: &SendArguments) -> anyhow::Result<()> {
 
 fn table(accepted: &Accepted) {
     if accepted.duplicate {
-        let what = "of an earlier request with this idempotency key: nothing was applied again";
+        let what = "of an earlier request with this idempotency key; it was not applied again";
         output::line(&format!("repeat    {what}"));
     }
     output::line(&format!("message   {}", accepted.message));
@@ -55,10 +50,12 @@ fn table(accepted: &Accepted) {
     let outcome = accepted.outcome.as_ref();
     match outcome.map(|outcome| outcome.status.as_str()) {
         Some("kept") => {
-            output::line("status    kept: it waits in the mailbox until a later wait takes it");
+            output::line(
+                "status    kept: the message stays in the mailbox until a wait matches it",
+            );
         }
         Some(status) => output::line(&format!("status    {status}")),
-        None if accepted.duplicate => output::line("status    not dealt with yet"),
+        None if accepted.duplicate => output::line("status    not processed yet"),
         None => {}
     }
     if let Some(result) = outcome.and_then(|outcome| outcome.result.as_ref()) {
@@ -66,15 +63,12 @@ fn table(accepted: &Accepted) {
     }
     if let Some(letter) = outcome.and_then(|outcome| outcome.dead_letter.as_ref()) {
         output::line(&format!(
-            "letter    {letter}: `troupe dead-letters show {letter}` has the message and why"
+            "letter    {letter}: see `troupe dead-letters show {letter}` for the message and cause"
         ));
     }
 }
 
-/// Prints what became of a message or a start.
-///
-/// # Errors
-/// It has no JSON form.
+/// Prints the response to a message or start request.
 pub(super) fn print(accepted: &Accepted, form: Output) -> anyhow::Result<()> {
     match form {
         Output::Json => output::json(accepted)?,
@@ -83,10 +77,7 @@ pub(super) fn print(accepted: &Accepted, form: Output) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Gives the failure of the run, and says where the message that was sent is now.
-///
-/// # Errors
-/// The run failed.
+/// Returns the run's failure as an error, with a hint if the sent message became a dead letter.
 pub(super) fn judge(
     client: &Client,
     accepted: &Accepted,
@@ -97,19 +88,20 @@ pub(super) fn judge(
         return Ok(());
     };
     let failure = super::get::failure(error);
-    // A run that fails by `fail` has taken its message.
+    // A run that ends through `fail` or cancellation has consumed its message.
     let is_undone =
         ![vm::codes::FAILED_BY_SCRIPT.code, vm::CANCELLED].contains(&error.code.as_str());
     let is_named = outcome.is_some_and(|outcome| outcome.dead_letter.is_some());
     if is_undone && !is_named && message.is_some_and(|message| has_failed(client, message)) {
         bail!(
-            "{failure}\nhint: the turn is undone, and the message is a dead letter: `troupe dead-letters list`"
+            "{failure}\nhint: the turn was rolled back and the message is now a dead letter; see `troupe \
+             dead-letters list`"
         );
     }
     bail!(failure)
 }
 
-/// Whether the turn of a message failed. Its run may also have failed later, at a reply or a timer.
+/// Returns whether this message's turn failed, as opposed to a later turn for a reply or timer.
 fn has_failed(client: &Client, message: &str) -> bool {
     let path = format!("/messages/{}", segment(message));
     let found = client.get::<MessageView>(&path).ok();

@@ -1,5 +1,4 @@
-//! `troupe services`: the services that scripts name, their subjects on the bus, and who listens there. `deploy` shows
-//! the same of what it has deployed.
+//! `troupe services`: lists the services that deployed scripts use, with their bus subjects and subscribers.
 
 use api::{ServicePage, ServiceView};
 
@@ -7,16 +6,12 @@ use crate::arguments::{ClientArguments, Output};
 use crate::client::Client;
 use crate::output;
 
-/// Prints the services.
-///
-/// # Errors
-/// The cluster cannot be reached.
 pub(super) fn run(arguments: &ClientArguments) -> anyhow::Result<()> {
     let page: ServicePage = Client::new(arguments).get("/services")?;
     match arguments.output {
         Output::Json => output::json(&page),
         Output::Table if page.services.is_empty() => {
-            eprintln!("no script that is deployed names a service on the bus");
+            eprintln!("no deployed script uses a bus service");
             Ok(())
         }
         Output::Table => {
@@ -26,7 +21,7 @@ pub(super) fn run(arguments: &ClientArguments) -> anyhow::Result<()> {
     }
 }
 
-/// Prints what `deploy` adds to its own table: nothing where no script names a service.
+/// Prints the table of services, unless it is empty.
 pub(super) fn show(services: &[ServiceView]) {
     if services.is_empty() {
         return;

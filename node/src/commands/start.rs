@@ -1,4 +1,4 @@
-//! `troupe start`: starts a run by hand, with a key, a config and a first message where wanted.
+//! `troupe start`: starts a run, with an optional key, config and first message.
 
 use anyhow::bail;
 use api::{Accepted, ServedView, StartRequest};
@@ -6,10 +6,6 @@ use api::{Accepted, ServedView, StartRequest};
 use crate::arguments::{StartArguments, Wait};
 use crate::client::{Client, segment};
 
-/// Starts the run.
-///
-/// # Errors
-/// An argument is not JSON, the key is running already, or the cluster refuses.
 pub(super) fn run(arguments: &StartArguments) -> anyhow::Result<()> {
     let config = arguments.config.as_deref();
     let message = arguments.message.as_deref();
@@ -23,7 +19,9 @@ pub(super) fn run(arguments: &StartArguments) -> anyhow::Result<()> {
             .transpose()?,
     };
     if arguments.delivery.wait == Wait::Reply {
-        bail!("a start has no reply: `troupe call` sends a message and waits for its reply");
+        bail!(
+            "`--wait reply` does not apply to a start; use `troupe call` to send a message and wait for its reply"
+        );
     }
     let wait = arguments.delivery.wait.as_str();
     let path = format!(
@@ -42,13 +40,13 @@ pub(super) fn run(arguments: &StartArguments) -> anyhow::Result<()> {
     super::send::judge(&client, &accepted, accepted.first.as_deref())
 }
 
-/// Says where a run was given a key that no message leads to. A worker that cannot be looked at is left as it is.
+/// Warns that a keyed worker was started with a generated key. Lookup errors are ignored.
 fn note_key(client: &Client, name: &str) {
     let served = client.get::<ServedView>(&format!("/programs/{}", segment(name)));
     if served.is_ok_and(|served| served.worker.keyed) {
         eprintln!(
-            "note: {name} has a `key`, and this instance a made one: no message to {name} is routed to it; \
-             `--key K` says which instance is started"
+            "note: {name} routes messages by `key`, but this instance has a generated key and will not receive \
+             them; pass `--key KEY` to choose its key"
         );
     }
 }

@@ -1,4 +1,4 @@
-//! `troupe test`: runs the tests of workers that are written in JavaScript or TypeScript.
+//! `troupe test`: runs worker tests written in JavaScript or TypeScript.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -10,13 +10,10 @@ use crate::arguments::{Output, TestArguments};
 use crate::output;
 use crate::testing::{self, FileOutcome, Settings, report};
 
-/// The exit code of wrong usage and of files that do not compile.
+/// The exit code for invalid usage, a compile error, or no tests.
 const USAGE: u8 = 2;
 
-/// Runs the tests: 0, or 1 where one failed, or 2 where a file does not compile or there is no test.
-///
-/// # Errors
-/// The report cannot be written.
+/// Runs the tests. The exit code is 1 if a test fails.
 pub(super) fn run(arguments: &TestArguments) -> anyhow::Result<ExitCode> {
     if arguments.watch {
         return watch(arguments);
@@ -36,7 +33,7 @@ pub(super) fn run(arguments: &TestArguments) -> anyhow::Result<ExitCode> {
             .all(|test| test.status == testing::Status::NotRun);
     if let (Some(filter), true) = (&arguments.filter, none_matches) {
         output::error(&anyhow::anyhow!(
-            "no test has `{filter}` in its name: {} looked at",
+            "no test name contains `{filter}` ({} found)",
             count(ran.count(), "test")
         ));
         return Ok(ExitCode::from(USAGE));
@@ -55,7 +52,7 @@ fn watch(arguments: &TestArguments) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Runs files and prints what came of them.
+/// Runs the files once and prints the results.
 fn once(arguments: &TestArguments, files: &[PathBuf]) -> anyhow::Result<Vec<FileOutcome>> {
     let settings = Settings::new(
         arguments.filter.clone(),
@@ -86,7 +83,7 @@ fn once(arguments: &TestArguments, files: &[PathBuf]) -> anyhow::Result<Vec<File
     Ok(outcomes)
 }
 
-/// A bar on a terminal; nothing elsewhere, and nothing for a single file.
+/// Creates a progress bar, which is visible only on a terminal and for several files.
 fn progress(files: usize) -> ProgressBar {
     if files < 2 {
         return ProgressBar::hidden();

@@ -1,7 +1,5 @@
-//! `troupe types`: prints the types of the language, for editors and `tsc`: `troupe types > troupe.d.ts`.
-//! The text is the one that the tests check the examples with; it belongs to this binary's language.
+//! `troupe types`: prints the TypeScript declarations of the script API or the test API.
 
-/// Prints the types of the language, or those of tests.
 pub(super) fn run(testing: bool) {
     let text = if testing {
         compiler::TESTING_TYPES

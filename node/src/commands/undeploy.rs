@@ -1,4 +1,4 @@
-//! `troupe undeploy`: takes a name away. Instances that run go on with their program.
+//! `troupe undeploy`: removes a deployed worker. Its running instances continue on their program.
 
 use api::ServedView;
 
@@ -6,10 +6,6 @@ use crate::arguments::{Output, UndeployArguments};
 use crate::client::{Client, segment};
 use crate::output;
 
-/// Takes the name away.
-///
-/// # Errors
-/// No worker has the name, or the cluster cannot be reached.
 pub(super) fn run(arguments: &UndeployArguments) -> anyhow::Result<()> {
     let path = format!("/programs/{}", segment(&arguments.name));
     let gone: ServedView = Client::new(&arguments.client).delete(&path)?;
@@ -17,8 +13,8 @@ pub(super) fn run(arguments: &UndeployArguments) -> anyhow::Result<()> {
         return output::json(&gone);
     }
     output::line(&format!(
-        "{} of {} is undeployed; instances that run go on with their program, messages to the name wait \
-         until it is deployed again or their time is over",
+        "undeployed {} ({}); running instances continue, and messages to the name queue until it is deployed \
+         again or they expire",
         gone.worker.name, gone.file
     ));
     Ok(())

@@ -1,13 +1,11 @@
-//! `--wait` of the commands that send: says at once where waiting may have no end, and goes on after the time
-//! that a node grants one request.
+//! Implements `--wait` for `send` and `start`, including waits longer than a node allows for one request.
 
 use api::{Accepted, MessageView, ServedView};
 
 use crate::arguments::{DeliveryArguments, Wait};
 use crate::client::{Client, segment};
 
-/// Says that the end of a daemon's run is waited for. A worker that cannot be looked at is left to the request
-/// itself, which says why.
+/// Warns about `--wait outcome` on a daemon. Lookup errors are ignored, since the request itself will report them.
 pub(super) fn warn(client: &Client, name: &str, delivery: &DeliveryArguments) {
     if delivery.wait != Wait::Outcome {
         return;
@@ -15,16 +13,13 @@ pub(super) fn warn(client: &Client, name: &str, delivery: &DeliveryArguments) {
     let served = client.get::<ServedView>(&format!("/programs/{}", segment(name)));
     if served.is_ok_and(|served| served.worker.daemon) {
         eprintln!(
-            "note: {name} is a daemon: its run may never end, and this waits for its end; \
-             `--wait turn` waits until it has dealt with the message"
+            "note: {name} is a daemon, so its run may never end; use `--wait turn` to wait only until the message \
+             is processed"
         );
     }
 }
 
-/// Waits on where the node answered before there was an outcome.
-///
-/// # Errors
-/// The cluster cannot be reached.
+/// Keeps polling if the node responded before there was an outcome.
 pub(super) fn go_on(
     client: &Client,
     accepted: &mut Accepted,
@@ -38,7 +33,7 @@ pub(super) fn go_on(
         .as_ref()
         .filter(|_| delivery.wait == Wait::Turn);
     let id = first.unwrap_or(&accepted.message);
-    eprintln!("note: {id} is accepted and not dealt with yet; still waiting");
+    eprintln!("note: {id} was accepted but has not been processed yet; still waiting");
     let wait = delivery.wait.as_str();
     let path = format!("/messages/{}?wait={wait}", segment(id));
     while accepted.outcome.is_none() {

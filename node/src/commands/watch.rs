@@ -1,5 +1,4 @@
-//! `troupe watch`: what a reactive function comes to, and again whenever that changes; resumes by itself
-//! when the node that it talks to goes away.
+//! `troupe watch`: prints the value of a reactive function whenever it changes, and reconnects automatically.
 
 use std::time::Duration;
 
@@ -10,17 +9,16 @@ use crate::arguments::{Output, WatchArguments};
 use crate::client::{Client, segment};
 use crate::{calendar, output};
 
-/// How long to wait before a broken stream is opened again.
+/// The delay before reconnecting.
 const RESUME_AFTER: Duration = Duration::from_millis(500);
 
-/// Prints the results.
-///
-/// # Errors
-/// There is no such function, the cluster cannot be reached at first, or with `--once` there is no value.
 pub(super) fn run(arguments: &WatchArguments) -> anyhow::Result<()> {
-    let values = super::json::argument("the list of arguments", &arguments.args)?;
+    let values = super::json::argument("the argument list", &arguments.args)?;
     let is_list = values.as_str().starts_with('[');
-    anyhow::ensure!(is_list, "the arguments are an array: '[\"ann\"]'");
+    anyhow::ensure!(
+        is_list,
+        "the arguments must be a JSON array, such as '[\"ann\"]'"
+    );
     let args = segment(values.as_str());
     let path = format!("/reactive/{}?args={args}", segment(&arguments.name));
     let client = Client::new(&arguments.client);
@@ -51,13 +49,13 @@ pub(super) fn run(arguments: &WatchArguments) -> anyhow::Result<()> {
             if refused.is_some_and(|problem| !problem.is_passing()) || !connected {
                 return Err(error);
             }
-            eprintln!("{error}; trying again");
+            eprintln!("{error}; retrying");
         }
         std::thread::sleep(RESUME_AFTER);
     }
 }
 
-/// When a value of a stream was made.
+/// The timestamp of a streamed value.
 #[derive(Deserialize)]
 struct Made {
     at_ms: u64,
@@ -76,7 +74,7 @@ fn print(data: &str, form: Output) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The message of an error, or all that was thrown.
+/// Returns the `message` of a thrown value, or else the whole value.
 fn message_of(error: &JsonText) -> String {
     #[derive(Deserialize)]
     struct Thrown {
@@ -86,7 +84,7 @@ fn message_of(error: &JsonText) -> String {
     thrown.map_or_else(|_| error.to_string(), |thrown| thrown.message)
 }
 
-/// The value or error, and what it was made of.
+/// Formats the value or error, followed by its sources.
 pub(super) fn said(view: &ReactiveView) -> String {
     let said = match (&view.value, &view.error) {
         (_, Some(error)) => format!("error: {}", message_of(error)),

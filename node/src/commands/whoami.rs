@@ -1,4 +1,4 @@
-//! `troupe whoami`: who the cluster takes this client for, and what it may do.
+//! `troupe whoami`: prints the identity and permissions of this client.
 
 use api::WhoView;
 
@@ -6,10 +6,6 @@ use crate::arguments::{ClientArguments, Output};
 use crate::client::Client;
 use crate::output;
 
-/// Prints name and rights.
-///
-/// # Errors
-/// The cluster cannot be reached, or does not know the token.
 pub(super) fn run(arguments: &ClientArguments) -> anyhow::Result<()> {
     let view: WhoView = Client::new(arguments).get("/whoami")?;
     if arguments.output == Output::Json {
@@ -17,7 +13,9 @@ pub(super) fn run(arguments: &ClientArguments) -> anyhow::Result<()> {
     }
     match &view.name {
         Some(name) => output::line(&format!("{name} may: {}", view.may.join(", "))),
-        None => output::line("the cluster knows nobody: whoever reaches it may do everything"),
+        None => output::line(
+            "the cluster does not authenticate clients; every client has full permissions",
+        ),
     }
     Ok(())
 }

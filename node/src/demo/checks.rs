@@ -1,5 +1,4 @@
-//! What the demo checks, against what the data file says must be: each check prints what it saw, and a
-//! check that finds nothing to look at fails.
+//! The demo's checks, whose expected values come from the data file. A check with nothing to compare fails.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -12,16 +11,15 @@ use serde_json::{Value, json};
 use super::cluster::Cluster;
 use super::examples::Transaction;
 use super::{SETTLE_WITHIN, report};
-use crate::commands::trace;
+use crate::output;
 
-/// Instances whose whole history is run again.
+/// The number of instances whose history is replayed.
 const REPLAYED_INSTANCES: usize = 60;
-/// How often a state that should settle is looked at.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
-/// Lines of the causal tree that are printed.
+/// The maximum number of lines of the message tree to print.
 const TREE_LINES: usize = 14;
 
-/// The checks and what came of them.
+/// Runs the checks and tracks whether all have passed.
 pub(super) struct Checks<'a> {
     cluster: &'a Cluster,
     transactions: &'a [Transaction],
@@ -30,7 +28,6 @@ pub(super) struct Checks<'a> {
 }
 
 impl<'a> Checks<'a> {
-    /// Nothing checked yet.
     pub(super) fn new(cluster: &'a Cluster, transactions: &'a [Transaction]) -> Checks<'a> {
         Checks {
             cluster,
@@ -40,7 +37,6 @@ impl<'a> Checks<'a> {
         }
     }
 
-    /// Whether all checks so far held.
     pub(super) fn held(&self) -> bool {
         self.held
     }
@@ -50,8 +46,8 @@ impl<'a> Checks<'a> {
         self.held &= held;
     }
 
-    /// Every acknowledged message was applied exactly once: the workers counted each transaction once,
-    /// and every account has the balance that the file gives it, to the cent.
+    /// Checks that every acknowledged message was applied exactly once, by comparing transaction counts and account
+    /// balances.
     pub(super) async fn exactly_once(&mut self) -> anyhow::Result<()> {
         let (mut seen, mut balances) = (BTreeMap::new(), BTreeMap::new());
         let (mut paid, mut refused) = (0_u64, 0_u64);
@@ -72,14 +68,14 @@ impl<'a> Checks<'a> {
             .await?;
         self.record(
             settled,
-            &format!("{paid} transfers confirmed, {refused} refused, each told once"),
+            &format!("{paid} transfers confirmed, {refused} rejected, one notification each"),
         );
         let wrong = self.differing("FraudMonitor", "seen", &seen).await?;
         let count = self.transactions.len();
         self.record(
             wrong.is_empty() && count > 0,
             &format!(
-                "{} fraud monitors saw {count} transactions, each once{}",
+                "{} fraud monitors counted {count} transactions, each once{}",
                 seen.len(),
                 list(&wrong)
             ),
@@ -91,7 +87,7 @@ impl<'a> Checks<'a> {
         self.record(
             wrong.is_empty() && sum == 0 && count > 0,
             &format!(
-                "{} accounts are right to the cent, their sum is 0{}",
+                "{} account balances are correct to the cent and sum to 0{}",
                 balances.len(),
                 list(&wrong)
             ),
@@ -99,7 +95,7 @@ impl<'a> Checks<'a> {
         Ok(())
     }
 
-    /// Waits until the outermost state of an instance has these properties.
+    /// Waits until an instance's outermost state has the expected properties. Returns `false` on timeout.
     async fn settles(&mut self, name: &str, key: &str, expected: &Value) -> anyhow::Result<bool> {
         let start = Instant::now();
         loop {
@@ -123,7 +119,7 @@ impl<'a> Checks<'a> {
         }
     }
 
-    /// Instances whose state has another value of a property than it should, once it had time to settle.
+    /// Returns the keys of instances whose `property` still differs from the expected value after the timeout.
     async fn differing<T: Copy + Into<Value>>(
         &mut self,
         name: &str,
@@ -150,7 +146,7 @@ impl<'a> Checks<'a> {
         }
     }
 
-    /// Every replica of every shard has the same state.
+    /// Checks that all replicas of each shard have the same state.
     pub(super) async fn replicas_agree(&mut self) -> anyhow::Result<()> {
         let start = Instant::now();
         loop {
@@ -178,7 +174,7 @@ impl<'a> Checks<'a> {
         }
     }
 
-    /// The recorded inputs, run again, give the recorded effects.
+    /// Checks that replaying recorded inputs produces the recorded effects.
     pub(super) async fn replays_agree(&mut self) -> anyhow::Result<()> {
         let start = Instant::now();
         let users: std::collections::BTreeSet<&str> = self
@@ -199,7 +195,7 @@ impl<'a> Checks<'a> {
             }
         }
         let text = format!(
-            "{turns} recorded turns run again in {} ms, the same effects{}",
+            "{turns} recorded turns replayed in {} ms with the same effects{}",
             start.elapsed().as_millis(),
             list(&differing)
         );
@@ -207,7 +203,7 @@ impl<'a> Checks<'a> {
         Ok(())
     }
 
-    /// The task of the examples, started by hand: the report of the busiest day.
+    /// Runs the example's daily report for the busiest day and checks its result.
     pub(super) async fn report_of_the_day(&mut self) -> anyhow::Result<()> {
         let mut days: BTreeMap<&str, u64> = BTreeMap::new();
         for transaction in self
@@ -234,15 +230,15 @@ impl<'a> Checks<'a> {
         let held = settled && result["title"] == json!(format!("Trades of {day}"));
         self.record(
             held,
-            &format!("the daily report of {day} adds up {count} transfers: {result}"),
+            &format!("the daily report for {day} covers {count} transfers: {result}"),
         );
         Ok(())
     }
 
-    /// One transfer's story, over all nodes, from the log.
+    /// Checks and prints the message tree of the last transfer.
     pub(super) async fn causal_trace(&mut self) -> anyhow::Result<()> {
         let last = self.transactions.last().context("there is a transaction")?;
-        // The same key gives the id of the first request, and applies nothing.
+        // Repeating the idempotency key returns the original message id without applying anything.
         let key = format!("{}-paid", last.id);
         let path = "/v1/workers/FundTransfer/messages";
         let reply = self.client.post(path, Some(&key), &last.transfer()).await?;
@@ -256,15 +252,15 @@ impl<'a> Checks<'a> {
             .filter_map(|message| message.node.as_deref())
             .collect();
         let text = format!(
-            "the story of transfer {}: {} messages in shards led by {}",
+            "trace of transfer {}: {} messages on shards led by {}",
             last.id,
             story.messages.len(),
             nodes.into_iter().collect::<Vec<_>>().join(", ")
         );
-        // Initiate, execute, credit, confirm, notify, emit: fewer would mean that some are missing.
+        // A transfer involves initiate, execute, credit, confirm, notify and emit messages.
         let held = accepted.duplicate && story.messages.len() >= 5;
         self.record(held, &text);
-        for line in trace::tree(&story, &accepted.message)
+        for line in output::story::tree(&story, &accepted.message)
             .into_iter()
             .take(TREE_LINES)
         {
@@ -284,7 +280,7 @@ fn list(wrong: &[String]) -> String {
     )
 }
 
-/// What an instance's outermost state says.
+/// Returns an instance's outermost state.
 fn first_state(view: &InstanceView) -> Value {
     let first = view.state.first();
     first

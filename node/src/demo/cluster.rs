@@ -1,5 +1,4 @@
-//! The demo's cluster: three nodes in this process, on an embedded bus, each with a data folder and an
-//! HTTP port of its own. One of them can be lost and brought back.
+//! The demo's cluster: three nodes in this process on an in-memory bus, each with its own data directory and HTTP port.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -18,25 +17,23 @@ use transport_memory::MemoryNetwork;
 use super::SETTLE_WITHIN;
 use crate::arguments::DemoArguments;
 
-/// Nodes of the demo.
 const NODES: usize = 3;
 
-/// The cluster.
 pub(super) struct Cluster {
     network: MemoryNetwork,
     nodes: Vec<Option<Node>>,
     configs: Vec<Config>,
     lost: Option<usize>,
-    // Removed with the cluster.
+    // Deleted when the cluster is dropped.
     _folder: Option<tempfile::TempDir>,
 }
 
 impl Cluster {
-    /// Starts three nodes and waits until all of them serve.
+    /// Starts the nodes and waits until all are ready.
     pub(super) async fn start(arguments: &DemoArguments) -> anyhow::Result<Cluster> {
         let folder = match &arguments.data {
             Some(_) => None,
-            None => Some(tempfile::tempdir().context("cannot make a temporary folder")?),
+            None => Some(tempfile::tempdir().context("cannot create a temporary directory")?),
         };
         let data = match (&arguments.data, &folder) {
             (Some(data), _) => data.clone(),
@@ -87,29 +84,28 @@ impl Cluster {
         Ok(())
     }
 
-    /// Shards of the cluster.
     pub(super) fn shard_count(&self) -> usize {
         self.live()
             .next()
             .map_or(0, |node| node.door.shards().len())
     }
 
-    /// The nodes that are there.
+    /// Returns the running nodes.
     pub(super) fn live(&self) -> impl Iterator<Item = &Node> {
         self.nodes.iter().flatten()
     }
 
-    /// Where the nodes that are there serve HTTP.
+    /// Returns the HTTP addresses of the running nodes.
     pub(super) fn addresses(&self) -> Vec<SocketAddr> {
         self.live().map(|node| node.http).collect()
     }
 
-    /// A client of all nodes; each number begins with another node.
+    /// Creates a client of all nodes. `number` selects the node that it tries first.
     pub(super) fn client(&self, number: usize) -> Client {
         Client::new(self.addresses(), number)
     }
 
-    /// Loses the node that leads the most shards, as if its machine were gone; says which it was.
+    /// Crashes the node that leads the most shards, and returns its description.
     pub(super) async fn lose_busiest_node(&mut self) -> anyhow::Result<String> {
         let view: ClusterView = self.client(0).get("/v1/cluster").await?;
         let busiest = view
@@ -122,28 +118,28 @@ impl Cluster {
             .iter()
             .position(|config| config.name == busiest.name);
         let place = place.context("the cluster knows a node that the demo did not start")?;
-        // The port stays its own, so that clients find it again.
+        // Reuse the port on restart, so that clients can reconnect.
         if let Some(node) = self.nodes[place].take() {
             self.configs[place].http = node.http.to_string();
             node.crash().await;
         }
         self.lost = Some(place);
         Ok(format!(
-            "{} ({} of {} shards)",
+            "{} (leader of {} of {} shards)",
             busiest.name,
             busiest.leads,
             view.shards.len()
         ))
     }
 
-    /// Starts the lost node again on its data.
+    /// Restarts the crashed node on its existing data.
     pub(super) async fn bring_back(&mut self) -> anyhow::Result<()> {
         let Some(place) = self.lost.take() else {
             return Ok(());
         };
         let start = Instant::now();
-        // A process lets go of its files when it is killed. What this node was doing when it was lost goes on for a
-        // moment in a thread of this process, and holds its folder.
+        // A simulated crash does not release file locks at once: the node's threads may still hold its directory
+        // briefly.
         while let Err(error) = self.start_lost(place).await {
             if start.elapsed() > SETTLE_WITHIN {
                 return Err(error);
@@ -158,7 +154,6 @@ impl Cluster {
         Ok(())
     }
 
-    /// Stops all nodes.
     pub(super) async fn stop(self) {
         for node in self.nodes.into_iter().flatten() {
             node.stop().await;

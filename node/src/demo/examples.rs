@@ -1,4 +1,4 @@
-//! The example workers and their transactions, built into the binary so that the demo needs no files.
+//! The example workers and transactions, embedded in the binary so that the demo needs no files.
 
 use anyhow::Context;
 use api::DeployResponse;
@@ -47,35 +47,34 @@ const SCRIPTS: &[(&str, &str)] = &[
 ];
 const TRANSACTIONS: &str = include_str!("../../../examples/data/transactions.jsonl");
 
-/// Above this the example's ledger refuses a transfer: `TRANSFER_LIMIT` in `ledger.js`.
+/// The largest transfer that the example's ledger accepts. Must match `TRANSFER_LIMIT` in `ledger.js`.
 pub(super) const TRANSFER_LIMIT: u64 = 1_000_000;
 
 /// One line of the data file.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Transaction {
-    /// Unique.
     pub id: String,
-    /// Who pays.
+    /// The payer.
     pub user_id: String,
-    /// Who is paid.
+    /// The payee.
     pub to: String,
-    /// In cents.
+    /// The amount in cents.
     pub amount: u64,
-    /// When, ISO 8601.
+    /// The time in ISO 8601.
     pub at: String,
-    /// The line as it stands in the file.
+    /// The original line of the file.
     #[serde(skip)]
     pub line: String,
 }
 
 impl Transaction {
-    /// The day of it.
+    /// Returns the date as `YYYY-MM-DD`.
     pub(super) fn day(&self) -> &str {
         self.at.get(..10).unwrap_or(&self.at)
     }
 
-    /// The transfer that it asks for.
+    /// Returns the message that initiates the transfer.
     pub(super) fn transfer(&self) -> serde_json::Value {
         json!({
             "type": "INITIATE_TRANSFER",
@@ -87,13 +86,13 @@ impl Transaction {
         })
     }
 
-    /// Whether the example's ledger carries it out.
+    /// Returns whether the example's ledger accepts the transfer.
     pub(super) fn is_within_limit(&self) -> bool {
         self.amount <= TRANSFER_LIMIT
     }
 }
 
-/// The transactions, in the order of the file.
+/// Parses the transactions, in file order.
 pub(super) fn transactions(limit: Option<usize>) -> anyhow::Result<Vec<Transaction>> {
     TRANSACTIONS
         .lines()
@@ -121,12 +120,12 @@ pub(super) async fn deploy(cluster: &Cluster) -> anyhow::Result<Vec<String>> {
     let text = String::from_utf8_lossy(&reply.body).into_owned();
     anyhow::ensure!(
         reply.status.is_success(),
-        "the examples were not deployed: {text}"
+        "cannot deploy the examples: {text}"
     );
     let response: DeployResponse = serde_json::from_str(&text)?;
     anyhow::ensure!(
         response.unserved.is_empty(),
-        "the examples send to names that nothing serves: {:?}",
+        "the examples send to names that have no worker or service: {:?}",
         response.unserved
     );
     let workers = response

@@ -1,8 +1,8 @@
-//! `troupe demo`: a three-node cluster in one process, at work on the examples' transactions. It loses a
-//! node in the middle, brings it back, and then checks what was promised: every acknowledged message
-//! applied exactly once, equal state on every replica, a replay from the log that gives the same effects.
-//! It sends for a time, so that a slow machine checks fewer transactions and not for longer. What it prints
-//! is what it measured; its exit code says whether all of it held.
+//! `troupe demo`: runs the example workers on a three-node cluster in one process.
+//!
+//! The demo crashes and restarts a node under load. It then checks that every acknowledged message was applied exactly
+//! once, that all replicas agree, and that replay reproduces the recorded effects. Traffic is limited by time, so a
+//! slow machine sends fewer transactions instead of taking longer.
 
 mod checks;
 mod cluster;
@@ -14,25 +14,25 @@ use std::time::{Duration, Instant};
 
 use crate::arguments::DemoArguments;
 
-/// Concurrent clients.
+/// The number of concurrent clients.
 const CLIENTS: usize = 32;
-/// How long they send, unless the user says how long or how much.
+/// The duration of the traffic if neither `--seconds` nor `--limit` is set.
 const TRAFFIC: Duration = Duration::from_secs(10);
 
 /// Runs the demo.
 ///
 /// # Errors
-/// The cluster cannot be started, or something that was promised did not hold.
+/// Fails if the cluster cannot start or a check fails.
 pub async fn run(arguments: &DemoArguments) -> anyhow::Result<()> {
     let start = Instant::now();
-    report::heading("A cluster of three nodes, in this process");
+    report::heading("Starting a three-node cluster in this process");
     let mut cluster = cluster::Cluster::start(arguments).await?;
     report::done(
         &format!("3 nodes serve {} shards", cluster.shard_count()),
         start.elapsed(),
     );
 
-    report::heading("The examples");
+    report::heading("Deploying the examples");
     let step = Instant::now();
     let workers = examples::deploy(&cluster).await?;
     report::done(&format!("deployed {}", workers.join(", ")), step.elapsed());
@@ -47,12 +47,10 @@ pub async fn run(arguments: &DemoArguments) -> anyhow::Result<()> {
     let traffic = traffic::Traffic::start(&cluster, &transactions, CLIENTS, time);
     traffic.until(0.4).await;
     let lost = cluster.lose_busiest_node().await?;
-    traffic.note(&format!(
-        "{lost} is gone, without a word: it led the most shards"
-    ));
+    traffic.note(&format!("crashed {lost}"));
     traffic.until(0.75).await;
     cluster.bring_back().await?;
-    traffic.note(&format!("{lost} is back"));
+    traffic.note(&format!("restarted {lost}"));
     let sent = traffic.finish().await?;
     report::traffic(&sent);
 
@@ -69,9 +67,9 @@ pub async fn run(arguments: &DemoArguments) -> anyhow::Result<()> {
     if held {
         Ok(())
     } else {
-        anyhow::bail!("not everything held that was promised")
+        anyhow::bail!("at least one check failed")
     }
 }
 
-/// How long the demo waits for the cluster to settle before it says that it did not.
+/// The timeout for the cluster to reach an expected state.
 const SETTLE_WITHIN: Duration = Duration::from_secs(30);

@@ -1,66 +1,86 @@
-//! What the demo prints: plain lines, each with what was seen and how long it took.
+//! Prints the demo's output.
 
 use std::time::Duration;
 
-use super::traffic::Sent;
 use crate::output::line;
 
-/// A new part of the demo.
+/// Statistics of the traffic phase.
+#[derive(Debug)]
+pub(super) struct Sent {
+    /// The number of transactions sent, from the start of the data file.
+    pub transactions: usize,
+    /// The number of acknowledged requests.
+    pub acknowledged: usize,
+    /// The number of failed attempts that were retried.
+    pub retries: u64,
+    /// The duration of the phase.
+    pub took: Duration,
+    /// The median latency.
+    pub median_ms: f64,
+    /// The 99th percentile of latency.
+    pub p99_ms: f64,
+    /// The maximum latency, including retries.
+    pub longest_ms: f64,
+}
+
 pub(super) fn heading(text: &str) {
     line(&format!("\n{text}"));
 }
 
-/// Something is done.
+/// Prints a completed step and its duration.
 pub(super) fn done(text: &str, took: Duration) {
     line(&format!("  {text}  ({} ms)", took.as_millis()));
 }
 
-/// Something to know.
+/// Prints an indented line.
 pub(super) fn fact(text: &str) {
     line(&format!("  {text}"));
 }
 
-/// A check, with what was seen.
+/// Prints the result of a check.
 pub(super) fn check(held: bool, text: &str) {
     line(&format!("  {} {text}", if held { "ok  " } else { "FAIL" }));
 }
 
-/// The clients begin: what they send, and for how long at most.
+/// Prints the heading of the traffic phase.
 pub(super) fn sending(transactions: usize, clients: usize, time: Option<Duration>) {
     let most = match time {
         Some(time) => format!(", for at most {} s", time.as_secs()),
         None => String::new(),
     };
     heading(&format!(
-        "{transactions} transactions, {clients} clients{most}"
+        "Sending {transactions} transactions from {clients} clients{most}"
     ));
 }
 
-/// What the clients saw.
+/// Prints throughput, latency and retries.
 pub(super) fn traffic(sent: &Sent) {
     let seconds = sent.took.as_secs_f64();
     fact(&format!(
-        "{} transactions sent, {} messages acknowledged in {seconds:.1} s: {:.0} a second; every one flushed on two nodes first",
+        "{} transactions sent, {} messages acknowledged in {seconds:.1} s ({:.0}/s), each flushed on two nodes first",
         sent.transactions,
         sent.acknowledged,
         f64::from(u32::try_from(sent.acknowledged).unwrap_or(u32::MAX)) / seconds,
     ));
     fact(&format!(
-        "waits: median {:.1} ms, 99 in 100 below {:.1} ms; longest while a node was lost {:.0} ms",
+        "latency: median {:.1} ms, p99 {:.1} ms, maximum including failover {:.0} ms",
         sent.median_ms, sent.p99_ms, sent.longest_ms
     ));
     fact(&format!(
-        "{} attempts were repeated at another node, with the same idempotency key",
+        "{} requests were retried on another node with the same idempotency key",
         sent.retries
     ));
 }
 
-/// The last line.
+/// Prints the overall result.
 pub(super) fn end(held: bool, took: Duration) {
     let verdict = if held {
-        "Everything held."
+        "All checks passed."
     } else {
-        "Not everything held."
+        "Some checks failed."
     };
-    line(&format!("\n{verdict} It took {:.1} s.", took.as_secs_f64()));
+    line(&format!(
+        "\n{verdict} Total time: {:.1} s.",
+        took.as_secs_f64()
+    ));
 }

@@ -1,7 +1,7 @@
-//! The demo's traffic: every transaction goes to the fraud monitor and asks for a transfer, over HTTP,
-//! from clients that go on to the next node when one fails. The idempotency key is the transaction's id,
-//! so a request that is repeated is applied once. When the time is over, each client ends what it has begun: what
-//! was sent is the beginning of the data file, without a gap.
+//! Sends each transaction to the fraud monitor and the transfer worker over HTTP.
+//!
+//! Clients retry on the next node with an idempotency key derived from the transaction id. At the time limit they
+//! finish their current transaction, so the sent transactions are always a prefix of the data file.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -17,27 +17,9 @@ use tokio::task::JoinSet;
 
 use super::cluster::Cluster;
 use super::examples::Transaction;
+use super::report::Sent;
 
-/// What the clients saw.
-#[derive(Debug)]
-pub(super) struct Sent {
-    /// Transactions of the data file, from its beginning.
-    pub transactions: usize,
-    /// Requests that were answered as accepted.
-    pub acknowledged: usize,
-    /// Attempts that failed before.
-    pub retries: u64,
-    /// From the first to the last.
-    pub took: Duration,
-    /// The median wait.
-    pub median_ms: f64,
-    /// The wait that one in a hundred exceeds.
-    pub p99_ms: f64,
-    /// The longest wait, attempts together.
-    pub longest_ms: f64,
-}
-
-/// Traffic under way.
+/// The running clients.
 pub(super) struct Traffic {
     clients: JoinSet<anyhow::Result<Seen>>,
     progress: watch::Receiver<usize>,
@@ -47,7 +29,7 @@ pub(super) struct Traffic {
     time: Option<Duration>,
 }
 
-/// The transactions that are left, for all clients.
+/// The queue of transactions that all clients share.
 struct Queue {
     transactions: Vec<Transaction>,
     next: AtomicUsize,
@@ -55,7 +37,7 @@ struct Queue {
 }
 
 impl Queue {
-    /// The next one, unless there is none or the time is over.
+    /// Returns the next transaction, or `None` if all are sent or the time limit has passed.
     fn next(&self) -> Option<&Transaction> {
         if self.end.is_some_and(|end| Instant::now() >= end) {
             return None;
@@ -72,7 +54,7 @@ struct Seen {
 }
 
 impl Traffic {
-    /// Starts the clients, which stop after that time or when everything is sent.
+    /// Starts the clients. They stop after `time` or when all transactions are sent.
     pub(super) fn start(
         cluster: &Cluster,
         transactions: &[Transaction],
@@ -106,11 +88,11 @@ impl Traffic {
         }
     }
 
-    /// Waits until that share of the transactions is sent, or of the time is over.
+    /// Waits until the fraction `share` of the transactions is sent, or of the time limit has passed.
     pub(super) async fn until(&self, share: f64) {
-        // The share of a count that fits in memory: exact enough for a demo's milestones.
+        // Rounding does not matter here.
         let count = (self.total as f64 * share) as usize;
-        // An error means that all clients ended, so that nothing is left to wait for.
+        // An error means that all clients have finished.
         let mut progress = self.progress.clone();
         let sent = progress.wait_for(|done| *done >= count);
         match self.time {

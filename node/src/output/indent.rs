@@ -1,7 +1,7 @@
-//! JSON for people: compact text becomes text over lines. It is not read into values first, so that whatever a worker
-//! keeps can be printed. Comes after `serde_json`; before the terminal.
+//! Pretty-prints JSON without parsing it, so that values that `serde_json` rejects, such as lone surrogates, still
+//! print.
 
-/// The text with each item and property on a line of its own, as `serde_json` indents values.
+/// Indents compact JSON in the style of `serde_json`.
 pub(super) fn indented(json: &str) -> String {
     let mut out = String::with_capacity(json.len() * 2);
     let (mut depth, mut in_string, mut is_escaped) = (0, false, false);

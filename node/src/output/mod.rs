@@ -1,7 +1,7 @@
-//! How the command line prints: tables for people, JSON for programs, problems with what to do about
-//! them. The last place on the way of an answer.
+//! Prints tables, JSON and errors.
 
 mod indent;
+pub(crate) mod story;
 
 use std::io::IsTerminal;
 
@@ -9,7 +9,7 @@ use api::Problem;
 use comfy_table::{ContentArrangement, Table, presets};
 use serde::Serialize;
 
-/// Whether colours may be used on standard error.
+/// Returns whether standard error may be coloured.
 #[must_use]
 pub fn colours() -> bool {
     std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
@@ -19,13 +19,13 @@ pub fn colours() -> bool {
 /// Prints a value as indented JSON.
 ///
 /// # Errors
-/// The value has no JSON form.
+/// Fails if the value cannot be serialized.
 pub fn json<T: Serialize>(value: &T) -> anyhow::Result<()> {
     line(&indent::indented(&serde_json::to_string(value)?));
     Ok(())
 }
 
-/// Prints one line to standard output; a closed pipe ends the program quietly, as tools do.
+/// Prints a line to standard output. Exits silently if the pipe is closed.
 pub fn line(text: &str) {
     use std::io::Write;
     let mut out = std::io::stdout().lock();
@@ -34,7 +34,7 @@ pub fn line(text: &str) {
     }
 }
 
-/// A text that fits into a column: shortened on a terminal, whole where a program may read it.
+/// Truncates `text` on a terminal, but not if the output is piped.
 #[must_use]
 pub fn fitting(text: &str, letters_max: usize) -> String {
     match std::io::stdout().is_terminal() {
@@ -43,7 +43,7 @@ pub fn fitting(text: &str, letters_max: usize) -> String {
     }
 }
 
-/// The first letters of a text, with a mark where some are left out.
+/// Truncates `text` to `chars_max` characters, ending in an ellipsis.
 #[must_use]
 pub fn shortened(text: &str, letters_max: usize) -> String {
     if text.chars().count() <= letters_max {
@@ -69,7 +69,7 @@ pub fn table(heading: &[&str], rows: impl IntoIterator<Item = Vec<String>>) {
     line(&table.trim_fmt());
 }
 
-/// Prints an error to standard error: what, why, and what to do.
+/// Prints an error to standard error, with its causes and hint.
 pub fn error(error: &anyhow::Error) {
     let (red, bold, end) = if colours() {
         ("\x1b[1;31m", "\x1b[1m", "\x1b[0m")
@@ -94,7 +94,7 @@ pub fn error(error: &anyhow::Error) {
     }
     eprintln!("{red}error{end}: {error}");
     for cause in error.chain().skip(1) {
-        eprintln!("  because: {cause}");
+        eprintln!("  caused by: {cause}");
     }
 }
 

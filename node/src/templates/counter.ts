@@ -1,4 +1,4 @@
-// A counter for each name: a daemon with one instance for each key, made by its first message.
+// A counter per name. This daemon has one instance per key, created by the first message with that key.
 
 export type Add = { type: "add"; name: string; amount: number };
 export type Total = { type: "total"; name: string; total: number };

@@ -1,8 +1,7 @@
-//! All that a test file needs before it runs: the modules that it imports, without their types, and the
-//! scripts of the workers under test, compiled.
+//! Loads everything that a test file needs, so that the engine never reads a file.
 //!
-//! Before: `discovery`. After: `engine`, which reads no file any more. The scripts are those that the test
-//! file imports, itself or by other modules; where it imports none, those in its folder and below.
+//! Imported modules have their types erased, and scripts are compiled. The scripts under test are those that the test
+//! file imports, directly or indirectly. If it imports none, they are the scripts in and below its directory.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
@@ -15,70 +14,63 @@ use vm::Diagnostic;
 use vm::source::Span;
 use vm::{BuildLimits, Source, codes};
 
-use super::discovery::{is_test, modules_below, plain};
-use super::modules::language_names;
-use crate::commands::sources::Folder;
+use super::discovery::{modules_below, plain};
+use super::language::{LANGUAGE, language_names};
 use crate::output;
+use crate::sources::{Folder, is_test};
 
-/// A test file with all that it needs.
+/// A test file with its imports and the scripts under test.
 pub(super) struct Bundle {
-    /// The name of the test file: its path.
+    /// The path of the test file.
     pub(super) entry: String,
-    /// The modules by their paths.
+    /// The modules by path.
     pub(super) modules: BTreeMap<String, Module>,
     /// The scripts under test.
     pub(super) scripts: Vec<TestScript>,
-    /// Whether the scripts were looked for, since the test file imports none.
+    /// Whether the scripts were found by searching the directory, because the test file imports none.
     pub(super) looked_around: bool,
 }
 
-/// A module that a test file imports, or the file itself.
+/// A test file or a module that it imports.
 pub(super) struct Module {
     pub(super) source: Source,
     pub(super) plain: Plain,
-    /// The path of what each import names.
+    /// The resolved path of each import specifier.
     pub(super) links: BTreeMap<String, String>,
-    /// Its place among the scripts, where it makes workers.
+    /// The index in `Bundle::scripts`, if the module defines workers.
     pub(super) script: Option<usize>,
 }
 
-/// A script with workers.
+/// A compiled script under test.
 pub(super) struct TestScript {
-    /// Its path.
     pub(super) path: String,
     pub(super) script: Script,
-    /// The files of its program under their paths, in the program's order.
+    /// The program's source files in program order, named by path.
     pub(super) files: Vec<Source>,
 }
 
 impl TestScript {
-    /// Whether a file is part of it.
+    /// Returns whether the program includes the file.
     fn has(&self, path: &str) -> bool {
         self.files.iter().any(|file| file.name == path)
     }
 
-    /// Whether it has a worker of that name for others.
+    /// Returns whether the program exports the worker.
     fn exports(&self, name: &str) -> bool {
         let worker = self.script.program().worker(name);
         worker.is_some_and(|worker| worker.exported)
     }
 }
 
-/// Why a test file cannot run: diagnostics as text, and the files that were read, which may be mended.
+/// The rendered errors of a test file that cannot be loaded, and the files to watch for a fix.
 #[derive(Debug)]
 pub(super) struct Broken {
     pub(super) errors: Vec<String>,
     pub(super) files: BTreeSet<PathBuf>,
 }
 
-/// What a module of the language is called where a test imports it.
-pub(super) const LANGUAGE: [&str; 2] = ["troupe", "troupe/testing"];
-
 impl Bundle {
-    /// Reads a test file and what it imports.
-    ///
-    /// # Errors
-    /// A file cannot be read, parsed or compiled.
+    /// Reads a test file and its imports, and compiles the scripts under test.
     pub(super) fn load(path: &Path) -> Result<Bundle, Broken> {
         let mut loading = Loading {
             bundle: Bundle {
@@ -106,7 +98,7 @@ impl Bundle {
         })
     }
 
-    /// All files that were read.
+    /// Returns all files that were read.
     pub(super) fn files(&self) -> BTreeSet<PathBuf> {
         let scripts = self.scripts.iter().flat_map(|script| &script.files);
         let scripts = scripts.map(|source| &source.name);
@@ -117,14 +109,14 @@ impl Bundle {
             .collect()
     }
 
-    /// The global names of the workers under test, each with the scripts and workers that it may mean.
+    /// Maps each global name to the workers that it can refer to, as script index and worker name.
     ///
-    /// A worker `X` is `X` and `XWorker`; a worker `XWorker` is `XWorker`, `XWorkerWorker` and `X`. A reactive
-    /// function has its own name only. A worker that an entry file exports from another is one worker.
+    /// A worker `X` is available as `X` and `XWorker`. A worker `XWorker` is available as `XWorker`, `XWorkerWorker`
+    /// and `X`. A reactive function has only its own name. A re-exported worker is counted once.
     pub(super) fn globals(&self) -> BTreeMap<String, Vec<(usize, String)>> {
         let mut globals: BTreeMap<String, Vec<(usize, String)>> = BTreeMap::new();
         for (at, script) in self.scripts.iter().enumerate() {
-            // Files that import each other are each other's entry; the first one counts.
+            // If files import each other, the first one counts as the entry.
             let is_entry = |(other, entry): &(usize, &TestScript)| {
                 entry.has(&script.path) && (*other < at || !script.has(&entry.path))
             };
@@ -163,12 +155,12 @@ struct Loading {
     waiting: VecDeque<(PathBuf, Role)>,
 }
 
-/// Who imports a module.
+/// How a module was reached.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Role {
-    /// The test, or what is no script: its workers are under test.
+    /// Imported by the test or by a plain module. Its workers are under test.
     Named,
-    /// A script that was compiled with it: alone it may be no program.
+    /// Imported by a script. It may not compile on its own.
     Part,
 }
 
@@ -176,7 +168,7 @@ impl Loading {
     fn module(&mut self, path: &Path, role: Role) {
         let name = name_of(path);
         if let Some(known) = self.bundle.modules.get(&name) {
-            // What was a part only may have been left out.
+            // A module first reached as a part may have failed to compile silently.
             if role == Role::Named && known.plain.makes_workers && known.script.is_none() {
                 let script = self.script(path);
                 if let Some(known) = self.bundle.modules.get_mut(&name) {
@@ -205,8 +197,8 @@ impl Loading {
         };
         if module.plain.makes_workers {
             if is_test(path) {
-                let message = "a test makes no workers of its own";
-                let hint = "move `act` into a script, and import that";
+                let message = "a test file cannot define workers";
+                let hint = "move `act` into a script and import it";
                 let refused = Diagnostic::error(codes::MISPLACED, Span::default(), message);
                 return self.refuse(&module.source, &[refused.with_hint(hint)]);
             }
@@ -215,7 +207,7 @@ impl Loading {
                 Role::Part => self.compile(path).ok(),
             };
         } else if role == Role::Named && !is_test(path) && !module.plain.imports.is_empty() {
-            // It may export the workers of other files, and be the entry of their program.
+            // It may be an entry point that only re-exports workers.
             module.script = self.compile(path).ok();
         }
         let role = match module.script {
@@ -232,7 +224,7 @@ impl Loading {
                     module.links.extend([link]);
                     self.waiting.push_back((target, role));
                 }
-                // The compiler has said so of a script.
+                // For a script, the compiler has already reported this.
                 Err(_) if module.plain.makes_workers => {}
                 Err(diagnostic) => self.refuse(&module.source, &[*diagnostic]),
             }
@@ -240,7 +232,7 @@ impl Loading {
         self.bundle.modules.insert(name, module);
     }
 
-    /// Refuses names that are imported and that nothing exports. The compiler has said so of scripts.
+    /// Reports imported names that are not exported. The compiler does this for scripts.
     fn check_names(&mut self) {
         let modules = self.bundle.modules.values();
         let mut refused = Vec::new();
@@ -288,13 +280,13 @@ impl Loading {
         diagnostics.into_iter()
     }
 
-    /// Compiles a script with what it imports; its place among the scripts. Says why where it cannot be compiled.
+    /// Compiles a script and returns its index, or records its errors.
     fn script(&mut self, path: &Path) -> Option<usize> {
         let compiled = self.compile(path);
         compiled.map_err(|errors| self.errors.extend(errors)).ok()
     }
 
-    /// The same, with what is wrong for the caller to say.
+    /// Compiles a script and returns its index or its errors.
     fn compile(&mut self, path: &Path) -> Result<usize, Vec<String>> {
         let read = Folder::of(&[path.to_path_buf()]);
         let (folder, names) = read.map_err(|error| vec![format!("error: {error:#}")])?;
@@ -315,7 +307,7 @@ impl Loading {
         Ok(self.bundle.scripts.len() - 1)
     }
 
-    /// Takes the scripts in a folder and below.
+    /// Loads the scripts in and below a directory.
     fn look_around(&mut self, folder: &Path) {
         self.bundle.looked_around = true;
         let folder = if folder.as_os_str().is_empty() {
@@ -330,7 +322,7 @@ impl Loading {
                 Ok(plain) if plain.makes_workers => {
                     self.script(&path);
                 }
-                // Something else that lies there; the test does not name it.
+                // Unrelated files are ignored, even if they do not parse.
                 Ok(_) => {}
                 Err(_) if !source.text.contains("act(") => {}
                 Err(diagnostics) => self.refuse(&source, &diagnostics),
@@ -359,16 +351,17 @@ fn read(path: &Path) -> Result<String, String> {
     Ok(text.into_owned())
 }
 
-/// The file that an import names: as it is written, with the ending that it leaves out, or the TypeScript
-/// that its JavaScript would be made from.
+/// Resolves an import. Tries the path as written, with `.js` or `.ts` added, as a directory with an index file, and
+/// with `.js` replaced by `.ts`.
 fn resolve(from: &Path, import: &Import) -> Result<PathBuf, Box<Diagnostic>> {
     let specifier = &import.specifier;
     let refused = |message: String, hint: &str| {
         Box::new(Diagnostic::error(codes::IMPORT, import.span, message).with_hint(hint))
     };
     if !(specifier.starts_with("./") || specifier.starts_with("../")) {
-        let message = format!("`{specifier}` is no local module");
-        let hint = "a test imports files by `./` or `../` and the language as `troupe`; packages are not read";
+        let message = format!("`{specifier}` is not a local module");
+        let hint =
+            "tests can import `troupe` and paths that start with `./` or `../`, but not packages";
         return Err(refused(message, hint));
     }
     let whole = plain(&from.parent().unwrap_or(Path::new("")).join(specifier));
@@ -386,18 +379,15 @@ fn resolve(from: &Path, import: &Import) -> Result<PathBuf, Box<Diagnostic>> {
     }
     let found = tried.into_iter().find(|path| path.is_file());
     found.ok_or_else(|| {
-        let message = format!("there is no file `{}`", whole.display());
-        refused(
-            message,
-            "imports are relative to the file in which they stand",
-        )
+        let message = format!("cannot find the file `{}`", whole.display());
+        refused(message, "import paths are relative to the importing file")
     })
 }
 
-/// A file of JSON as a module with a default export.
+/// Wraps a JSON file as a module with a default export.
 fn json_module(source: &Source) -> Result<Plain, Vec<Diagnostic>> {
     if let Err(error) = serde_json::from_str::<serde::de::IgnoredAny>(&source.text) {
-        let message = format!("this is not JSON: {error}");
+        let message = format!("invalid JSON: {error}");
         let lines = source.text.split_inclusive('\n');
         let before: usize = lines
             .take(error.line().saturating_sub(1))

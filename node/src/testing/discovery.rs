@@ -1,19 +1,19 @@
-//! Which files are tests, and which scripts lie near one.
+//! Finds test files and the scripts near them.
 
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 
 use super::limits::FOLDER_DEPTH;
+use crate::sources::{is_module, is_test};
 
-/// Folders that hold nothing of the project itself.
+/// Directories that are never searched.
 const LEFT_OUT: [&str; 2] = ["node_modules", "target"];
 
-/// The test files among some files and below some folders, in the order of their names; those of the current
-/// folder where nothing is named.
+/// Returns the sorted test files in `paths`, searching directories recursively. The default is the current directory.
 ///
 /// # Errors
-/// A path is not there, a file is no test, or there is no test at all: the error says where it looked.
+/// Fails if a path does not exist, a named file is not JavaScript or TypeScript, or no test is found.
 pub fn find(paths: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
     let here = [PathBuf::from(".")];
     let paths = if paths.is_empty() { &here } else { paths };
@@ -26,7 +26,7 @@ pub fn find(paths: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
         } else {
             anyhow::ensure!(
                 is_module(path),
-                "`{}` is no test file: tests are named `NAME.test.js` or `NAME.test.ts`",
+                "`{}` is not a test file; expected `NAME.test.js` or `NAME.test.ts`",
                 path.display()
             );
             found.push(plain(path));
@@ -40,39 +40,26 @@ pub fn find(paths: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
             .map(|path| format!("`{}`", path.display()))
             .collect();
         anyhow::bail!(
-            "found no test: looked for files named `*.test.js` and `*.test.ts` below {} (without node_modules, target and hidden folders)",
+            "no tests found: no `*.test.js` or `*.test.ts` files below {} (skipping node_modules, target and \
+             hidden directories)",
             places.join(", ")
         );
     }
     Ok(found)
 }
 
-/// The files of JavaScript and TypeScript below a folder that are no tests.
+/// Returns the JavaScript and TypeScript files below a directory, except tests.
 pub(super) fn modules_below(folder: &Path) -> Vec<PathBuf> {
     let mut found = files_below(folder, &|path| is_module(path) && !is_test(path));
     found.sort();
     found
 }
 
-/// Whether the name is that of a test.
-#[must_use]
-pub fn is_test(path: &Path) -> bool {
-    let stem = path.file_stem().unwrap_or_default().to_string_lossy();
-    is_module(path) && stem.ends_with(".test")
-}
-
-/// Whether the name is that of JavaScript or TypeScript.
-pub(super) fn is_module(path: &Path) -> bool {
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let ends = [".js", ".mjs", ".ts", ".mts"];
-    ends.iter().any(|end| name.ends_with(end)) && !name.ends_with(".d.ts")
-}
-
 fn files_below(folder: &Path, wanted: &dyn Fn(&Path) -> bool) -> Vec<PathBuf> {
     let mut found = Vec::new();
     let mut folders = vec![(folder.to_path_buf(), 0)];
     while let Some((folder, depth)) = folders.pop() {
-        // A folder that cannot be read holds nothing that could be run.
+        // Unreadable directories are skipped.
         let Ok(entries) = std::fs::read_dir(&folder) else {
             continue;
         };
@@ -96,7 +83,7 @@ fn files_below(folder: &Path, wanted: &dyn Fn(&Path) -> bool) -> Vec<PathBuf> {
     found
 }
 
-/// The path without `.` and without `..` behind a folder, so that each file has one name.
+/// Normalizes `.` and `..` lexically, so that each file has one name.
 pub(super) fn plain(path: &Path) -> PathBuf {
     use std::path::Component;
     let mut out = PathBuf::new();
@@ -152,7 +139,7 @@ mod tests {
         let error = find(&[folder.path().into()]).unwrap_err().to_string();
         let place = format!("below `{}`", folder.path().display());
         assert!(
-            error.contains("found no test") && error.contains(&place),
+            error.contains("no tests found") && error.contains(&place),
             "{error}"
         );
         for name in [

@@ -1,4 +1,4 @@
-//! Runs the engine's jobs until a promise is settled, and no longer than a test may take.
+//! Runs the engine's job queue until a promise settles or the test times out.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -8,7 +8,7 @@ use rquickjs::promise::PromiseState;
 use rquickjs::runtime::{InterruptHandler, RejectionTracker};
 use rquickjs::{CatchResultExt, CaughtError, Ctx, Error, Persistent, Promise, Value};
 
-/// When what runs now has to have ended.
+/// The time limit of the code that is currently running.
 #[derive(Default)]
 pub(super) struct Deadline {
     at: Cell<Option<Instant>>,
@@ -16,48 +16,46 @@ pub(super) struct Deadline {
 }
 
 impl Deadline {
-    /// Begins a stretch of work.
+    /// Restarts the timer.
     pub(super) fn begin(&self, time: Duration) {
         self.at.set(Instant::now().checked_add(time));
         self.passed.set(false);
     }
 
-    /// Whether the work has taken too long.
     fn is_over(&self) -> bool {
         let over = self.at.get().is_some_and(|at| Instant::now() >= at);
         self.passed.set(self.passed.get() || over);
         over
     }
 
-    /// The engine asks this between instructions: it stops a loop that has no end.
+    /// Returns the handler that the engine calls between instructions, which stops infinite loops.
     pub(super) fn interrupt(self: &Rc<Self>) -> InterruptHandler {
         let deadline = self.clone();
         Box::new(move || deadline.is_over())
     }
 }
 
-/// Why a promise has no value.
+/// The reason why a promise was not fulfilled.
 pub(super) enum Trouble<'js> {
-    /// It was rejected, or something was thrown before there was a promise.
+    /// It was rejected, or the call threw before returning a promise.
     Thrown(Value<'js>),
-    /// The engine says so.
+    /// The engine failed.
     Engine(Error),
-    /// It took too long.
     TimedOut,
-    /// There is nothing left to do, and it is not settled.
+    /// The promise is pending and the job queue is empty.
     Stuck,
 }
 
 type Rejection = (Persistent<Value<'static>>, Persistent<Value<'static>>);
 
-/// Promises that were rejected and that nobody looked at, each with its reason.
+/// Unhandled promise rejections, with their reasons.
 #[derive(Default)]
 pub(super) struct Rejections {
     open: RefCell<Vec<Rejection>>,
 }
 
 impl Rejections {
-    /// What the engine tells of each rejection, and of handlers that come later.
+    /// Returns the callback through which the engine reports rejections, and handlers that are attached later.
     pub(super) fn tracker(self: &Rc<Self>) -> RejectionTracker {
         let rejections = self.clone();
         Box::new(move |ctx, promise, reason, is_handled| {
@@ -81,7 +79,7 @@ impl Rejections {
         self.open.borrow_mut().retain(is_other);
     }
 
-    /// The reason of the first; all are forgotten.
+    /// Clears all rejections and returns the reason of the first.
     pub(super) fn take<'js>(&self, ctx: &Ctx<'js>) -> Option<Value<'js>> {
         let all = std::mem::take(&mut *self.open.borrow_mut());
         let (_, reason) = all.into_iter().next()?;
@@ -89,7 +87,7 @@ impl Rejections {
     }
 }
 
-/// Waits for a promise that a call returns.
+/// Runs jobs until the promise that a call returned has settled.
 pub(super) fn settle<'js>(
     ctx: &Ctx<'js>,
     called: rquickjs::Result<Promise<'js>>,
@@ -117,7 +115,7 @@ pub(super) fn settle<'js>(
     }
 }
 
-/// What was caught, unless it is the end of the engine's patience.
+/// Classifies a caught error. After the deadline, any error counts as a timeout.
 pub(super) fn trouble<'js>(error: CaughtError<'js>, deadline: &Deadline) -> Trouble<'js> {
     if deadline.passed.get() {
         return Trouble::TimedOut;

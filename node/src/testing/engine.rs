@@ -1,7 +1,6 @@
-//! Runs the tests of one file in an engine of its own.
+//! Runs the tests of one file in a dedicated JavaScript engine.
 //!
-//! Before: `bundle`. After: `report`. Each test has its time; a test that takes longer, or that waits for
-//! what cannot come, fails, and the next one runs.
+//! A test that times out, or awaits a promise that can never settle, fails without affecting the following tests.
 
 use std::rc::Rc;
 use std::time::Instant;
@@ -10,33 +9,33 @@ use rquickjs::{Coerced, Context, Ctx, FromJs, Function, Module, Object, Promise,
 
 use super::bundle::{Bundle, TestScript};
 use super::drive::{Deadline, Rejections, Trouble, settle};
+use super::language::language_names;
 use super::limits::{MEMORY_BYTES, STACK_BYTES};
-use super::modules::{Modules, language_names, stand_ins};
+use super::modules::{Modules, stand_ins};
 use super::outcome::{Failure, FileOutcome, Place, Status, TestOutcome};
 use super::places::{excerpt, expression, places, script_error};
-use super::recordings;
-use super::runner::Settings;
+use super::settings::Settings;
 use super::workers::{Shared, install};
+use super::{recordings, refusals};
 use crate::output;
 
-/// A test as the file declares it.
+/// A test declared by the file.
 struct Declared {
     name: Vec<String>,
     mode: String,
     place: Option<Place>,
 }
 
-/// How an engine stands when it has run tests.
+/// The state of an engine after running tests.
 #[derive(PartialEq)]
 enum After {
-    /// All have run.
+    /// No test left the engine in a bad state.
     Done,
-    /// One did not end, or took all memory: what it left behind would go on, so those behind it run in a new
-    /// engine.
+    /// A test timed out or ran out of memory and may have left jobs behind. The remaining tests need a new engine.
     Spoilt,
 }
 
-/// What runs one file.
+/// The runner for one test file.
 struct Engine<'a> {
     bundle: Rc<Bundle>,
     settings: &'a Settings,
@@ -45,7 +44,7 @@ struct Engine<'a> {
     rejections: Rc<Rejections>,
 }
 
-/// Runs a file. The settings say whether another test may begin, and are told of each that failed.
+/// Runs a test file. Failures are recorded in `settings` for `--bail`.
 pub(super) fn run(bundle: Bundle, settings: &Settings) -> FileOutcome {
     let bundle = Rc::new(bundle);
     let began = Instant::now();
@@ -67,7 +66,7 @@ pub(super) fn run(bundle: Bundle, settings: &Settings) -> FileOutcome {
             Ok(After::Done) => break,
             Ok(After::Spoilt) => {}
             Err(error) => {
-                let what = format!("error: the engine of the test file failed: {error}");
+                let what = format!("error: the JavaScript engine failed: {error}");
                 outcome.errors.push(what);
                 break;
             }
@@ -91,7 +90,7 @@ impl Engine<'_> {
         let context = Context::full(&runtime)?;
         context.with(|ctx| {
             let done = self.tests(&ctx, outcome);
-            // Nothing of the engine may outlive it.
+            // Persistent values must not outlive the runtime.
             self.rejections.take(&ctx);
             done
         })
@@ -99,7 +98,8 @@ impl Engine<'_> {
 
     /// Runs the tests of the file that have not run yet.
     fn tests<'js>(&self, ctx: &Ctx<'js>, outcome: &mut FileOutcome) -> rquickjs::Result<After> {
-        install(ctx, &self.shared)?;
+        let native = install(ctx, &self.shared)?;
+        refusals::install(ctx, &native, &self.shared)?;
         recordings::install(ctx, &self.shared, &self.bundle)?;
         self.deadline.begin(self.settings.timeout);
         let main = self.main(ctx)?;
@@ -117,11 +117,11 @@ impl Engine<'_> {
         if declared.is_empty() {
             let entry = &self.bundle.entry;
             let what = if self.bundle.modules[entry].plain.makes_workers {
-                "it is a script with workers; tests stand beside it, in a file that ends in `.test.js`"
+                "it defines workers; put tests in a separate file whose name ends in `.test.js`"
             } else {
                 "write `test(\"…\", () => …)`"
             };
-            let error = format!("error: `{entry}` has no test: {what}");
+            let error = format!("error: `{entry}` has no tests: {what}");
             outcome.errors.push(error);
             outcome.broken = true;
             return Ok(After::Done);
@@ -161,7 +161,7 @@ impl Engine<'_> {
         Ok(After::Done)
     }
 
-    /// Loads our own modules and makes the workers globals.
+    /// Loads the built-in modules and defines the workers as globals.
     fn main<'js>(&self, ctx: &Ctx<'js>) -> rquickjs::Result<Object<'js>> {
         let (module, promise) = Module::declare(
             ctx.clone(),
@@ -190,7 +190,7 @@ impl Engine<'_> {
         Ok(main)
     }
 
-    /// Evaluates the test file: it declares its tests.
+    /// Evaluates the test file, which declares its tests.
     fn read(&self, ctx: &Ctx<'_>) -> Result<(), Failure> {
         let entry = &self.bundle.entry;
         let text = self.bundle.modules[entry].plain.text.clone();
@@ -201,12 +201,12 @@ impl Engine<'_> {
         failed.and_then(|()| self.unhandled(ctx))
     }
 
-    /// A rejected promise that nobody looked at.
+    /// Fails if a promise rejection is unhandled.
     fn unhandled(&self, ctx: &Ctx<'_>) -> Result<(), Failure> {
         match self.rejections.take(ctx) {
             Some(reason) => {
                 let mut failure = self.failure(ctx, Trouble::Thrown(reason), "the test");
-                let hint = "a promise was rejected and nobody awaited it: is an `await` missing?";
+                let hint = "unhandled promise rejection; is an `await` missing?";
                 failure.message = format!("{hint}\n\n{}", failure.message);
                 Err(failure)
             }
@@ -251,7 +251,8 @@ impl Engine<'_> {
         self.rejections.take(ctx);
         let unseen = self.shared.take_unseen();
         if failed.is_ok() && !unseen.is_empty() {
-            let message = "a worker had a script error, and the test did not look at it: it may expect one by `worker.status`, `worker.error` or `worker.failures`";
+            let message = "a worker had a script error that the test did not check; if it is expected, read \
+                         `worker.status`, `worker.error` or `worker.failures`";
             failed = Err(Failure {
                 message: message.to_owned(),
                 ..Failure::default()
@@ -272,7 +273,7 @@ impl Engine<'_> {
         after
     }
 
-    /// A failure without a place is shown where its test stands.
+    /// Gives a failure without a location the location of its test.
     fn place(&self, result: &mut TestOutcome, place: Option<&Place>) {
         if let (Some(failure), Some(place)) = (&mut result.failure, place)
             && failure.place.is_none()
@@ -282,7 +283,7 @@ impl Engine<'_> {
         }
     }
 
-    /// What went wrong, for people.
+    /// Converts an error into a test failure. `subject` is "the test" or "the file".
     fn failure<'js>(&self, ctx: &Ctx<'js>, trouble: Trouble<'js>, what: &str) -> Failure {
         let thrown = match trouble {
             Trouble::Thrown(value) => value,
@@ -290,12 +291,13 @@ impl Engine<'_> {
             Trouble::TimedOut => {
                 let limit = self.settings.timeout.as_millis();
                 return Failure::of(format!(
-                    "{what} did not end within {limit} ms: is there a loop without end? `--timeout MS` allows more"
+                    "{what} did not finish within {limit} ms; check for an infinite loop, or raise `--timeout MS`"
                 ));
             }
             Trouble::Stuck => {
                 return Failure::of(format!(
-                    "{what} waits for a promise that nothing settles: there is no clock and no network here; time passes by `worker.advance(ms)`"
+                    "{what} awaits a promise that will never settle; tests have no timers or network, so advance \
+                     time with `worker.advance(ms)`"
                 ));
             }
         };
@@ -319,7 +321,7 @@ impl Engine<'_> {
             Some(name) => format!("{name}: {message}"),
             None => format!("threw {}", text_of(ctx, thrown.clone())),
         };
-        // The line of the test rather than that of a helper that it imports.
+        // Prefer a line in the test file to one in an imported helper.
         let own = found.iter().find(|place| place.file == self.bundle.entry);
         let place = own.or(found.first());
         Failure {
@@ -334,7 +336,7 @@ impl Engine<'_> {
 }
 
 impl Engine<'_> {
-    /// What the engine says of a name that it leaves out, and what an unknown name may have been meant to be.
+    /// Improves an engine error message by adding the missing name or a spelling suggestion.
     fn explained(&self, message: String, place: Option<&Place>) -> String {
         if message == "not a function" || message == "not a constructor" {
             let named = place.and_then(|place| expression(place, &self.bundle));

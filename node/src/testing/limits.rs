@@ -1,16 +1,16 @@
-//! Limits of test files, in one place. Those of workers are the machine's own.
+//! Resource limits of test files. Workers under test have the VM's normal limits.
 
-/// Bytes that the engine of a test file may allocate.
+/// The heap limit of a test file's engine.
 pub(super) const MEMORY_BYTES: usize = 512 << 20;
 
-/// Bytes of stack that a test file may use; deeper recursion is an error of the test.
+/// The stack limit of a test file's engine. Deeper recursion fails the test.
 pub(super) const STACK_BYTES: usize = 4 << 20;
 
-/// Bytes of stack of the thread that runs a test file: the engine's and what a worker's turn needs on top.
+/// The stack size of a test thread, which runs both the engine and the workers' turns.
 pub(super) const THREAD_STACK_BYTES: usize = 64 << 20;
 
-/// Folders that a search for tests or scripts goes down at most.
+/// The maximum directory depth when searching for tests or scripts.
 pub(super) const FOLDER_DEPTH: usize = 32;
 
-/// Lines that a test prints at most; what comes after is counted.
+/// The maximum number of output lines per test. Further lines are only counted.
 pub(super) const OUTPUT_LINES: usize = 1_000;

@@ -1,14 +1,15 @@
-//! `troupe test`: runs test files in an embedded engine, and the workers under test in our own machine.
+//! The test runner behind `troupe test`. Test files run in QuickJS, and the workers under test run in
+//! [`sandbox::testing`].
 //!
-//! Before: the command line. A test file goes through `discovery` (which files), `bundle` (what they import,
-//! types erased, scripts compiled), `engine` (the tests, one after the other) to `report`. Guarantees: a test
-//! file reads no file, clock or network; an endless loop, deep recursion or a promise that nobody settles
-//! ends as a failed test. Names that tests use are in `js`; what workers do is left to [`sandbox::testing`].
+//! `discovery` finds the files, `bundle` loads and compiles them, `engine` runs them and `report` prints the results.
+//! The test API is implemented in `js`. Tests cannot access files, timers or the network. An infinite loop, a stack
+//! overflow or a promise that never settles fails the test.
 
 mod bundle;
 mod discovery;
 mod drive;
 mod engine;
+mod language;
 mod limits;
 mod modules;
 mod outcome;
@@ -17,12 +18,14 @@ mod recordings;
 mod refusals;
 pub mod report;
 mod runner;
+mod settings;
 mod survival;
 mod values;
 mod watch;
 mod workers;
 
-pub use discovery::{find, is_test};
+pub use discovery::find;
 pub use outcome::{FileOutcome, Status, TestOutcome};
-pub use runner::{Settings, run};
+pub use runner::run;
+pub use settings::Settings;
 pub use watch::watch;

@@ -1,5 +1,7 @@
-//! Gives the engine the modules of a bundle: files without types, our own in `js`, and for a script its
-//! workers as classes and its reactive functions as sources, beside what else it exports.
+//! The engine's module loader. It serves the modules of a bundle and the built-in modules in `js`.
+//!
+//! Importing a script yields a class for each worker, a source factory for each reactive function, and its other
+//! exports.
 
 use std::rc::Rc;
 
@@ -8,9 +10,10 @@ use rquickjs::module::Declared;
 use rquickjs::{Ctx, Error, Module, Result};
 use vm::WorkerDefinition;
 
-use super::bundle::{Bundle, LANGUAGE};
+use super::bundle::Bundle;
+use super::language::{COMMANDS, LANGUAGE, language_names};
 
-/// Our own modules. No file has such a name.
+/// The built-in modules. Their names cannot collide with file paths.
 const OWN: [(&str, &str); 11] = [
     ("troupe:main", include_str!("js/main.js")),
     ("troupe:suite", include_str!("js/suite.js")),
@@ -25,73 +28,21 @@ const OWN: [(&str, &str); 11] = [
     ("troupe:worker", include_str!("js/worker.js")),
 ];
 
-/// What our own modules begin with.
+/// The prefix of built-in module names.
 pub(super) const OWN_PREFIX: &str = "troupe:";
 
-/// Behind the path of a script: its text as a module, for what it exports besides workers.
+/// The path suffix that loads a script's source as a plain module, for its exports other than workers.
 const TEXT: &str = "#text";
 
-/// The module that `import … from "troupe"` gives.
+/// The module that `import … from "troupe"` resolves to.
 const LANGUAGE_MODULE: &str = "troupe:language";
 
-/// The names of the language, as far as a script may use them before its factories run.
-const COMMANDS: [&str; 35] = [
-    "act",
-    "attempt",
-    "call",
-    "cancel",
-    "compensate",
-    "complete",
-    "computeState",
-    "delay",
-    "effect",
-    "fail",
-    "forEach",
-    "kill",
-    "modifyState",
-    "noop",
-    "now",
-    "parallel",
-    "race",
-    "reactive",
-    "readState",
-    "reply",
-    "saga",
-    "send",
-    "sender",
-    "sequence",
-    "spawn",
-    "stateOf",
-    "uuid",
-    "waitFor",
-    "waitForValue",
-    "when",
-    "whenState",
-    "whileLoop",
-    "withState",
-    "worker",
-    "clock",
-];
-
-/// The names of tests, which a test file may import instead of taking them as globals.
-const TEST_NAMES: [&str; 9] = [
-    "test",
-    "it",
-    "describe",
-    "expect",
-    "play",
-    "beforeAll",
-    "beforeEach",
-    "afterEach",
-    "afterAll",
-];
-
-/// The name of the file that a frame of a stack names.
+/// Returns the file path of a module name in a stack frame.
 pub(super) fn file_of(module: &str) -> &str {
     module.strip_suffix(TEXT).unwrap_or(module)
 }
 
-/// Finds and gives the modules of a bundle.
+/// Resolves and loads the modules of a bundle.
 #[derive(Clone)]
 pub(super) struct Modules {
     pub(super) bundle: Rc<Bundle>,
@@ -111,13 +62,13 @@ impl Resolver for Modules {
         if LANGUAGE.contains(&name) {
             return Ok(LANGUAGE_MODULE.to_owned());
         }
-        // Modules that were made here name others by what the bundle calls them.
+        // Generated modules import others by their path in the bundle.
         if self.bundle.modules.contains_key(name) || name == "troupe:worker" {
             return Ok(name.to_owned());
         }
         let module = self.bundle.modules.get(file_of(base));
         let target = module.and_then(|module| module.links.get(name));
-        let hint = "only what a test file imports by name before it runs can be imported";
+        let hint = "tests support only static imports";
         target
             .cloned()
             .ok_or_else(|| Error::new_resolving_message(base, name, hint))
@@ -137,14 +88,16 @@ impl Loader for Modules {
             language()
         } else {
             let text = self.text(name);
-            text.ok_or_else(|| Error::new_loading_message(name, "it is not part of the test"))?
+            text.ok_or_else(|| {
+                Error::new_loading_message(name, "the test does not import this module")
+            })?
         };
         Module::declare(ctx.clone(), name, text)
     }
 }
 
 impl Modules {
-    /// The text of a file's module.
+    /// Returns the source of a module.
     fn text(&self, name: &str) -> Option<String> {
         let module = self.bundle.modules.get(file_of(name))?;
         match module.script {
@@ -153,15 +106,14 @@ impl Modules {
         }
     }
 
-    /// A script as a test sees it: a class for each worker, what makes sources of each reactive function, and
-    /// what else it exports as it is.
+    /// Generates the module through which a test imports a script.
     fn script_module(&self, name: &str, script: usize) -> String {
         let program = self.bundle.scripts[script].script.program();
         let exported_worker = |name: &str| program.worker(name).filter(|worker| worker.exported);
         let mut text =
             "import { reactiveFunction, workerClass } from \"troupe:worker\";\n".to_owned();
         let exports = &self.bundle.modules[name].plain.exports;
-        // The compiler composes the accents of a file name.
+        // The compiler normalizes accents in file names, so try the other spellings too.
         let stem = program.source().stem();
         let spellings = vm::data::spellings(stem);
         let mut names = [stem]
@@ -198,7 +150,7 @@ impl Modules {
     }
 }
 
-/// What a test gets for a worker of a script.
+/// Returns the JavaScript expression that a test imports for a worker.
 fn as_tested(worker: &WorkerDefinition, script: usize) -> String {
     let name = quoted(&worker.name);
     match worker.options.reactive {
@@ -215,20 +167,16 @@ fn exported(name: &str, value: &str) -> String {
     }
 }
 
-/// The names of the language and of tests.
-pub(super) fn language_names() -> impl Iterator<Item = &'static str> {
-    COMMANDS.into_iter().chain(TEST_NAMES)
-}
-
-/// The names of the language and of tests, from the globals.
+/// Generates the `troupe` module, which re-exports globals.
 fn language() -> String {
     language_names()
         .map(|name| format!("export const {name} = globalThis.{name};\n"))
         .collect()
 }
 
-/// Stands for what is no global of a test file: services by their names, which are addresses, and the language
-/// where the text of a script runs in the test's engine: its factories never do.
+/// Generates placeholder globals for service names, which act as addresses, and for the script API.
+///
+/// A script's top level may run in the test engine and refer to the script API, but its factories never run there.
 pub(super) fn stand_ins(bundle: &Bundle) -> String {
     let programs = || bundle.scripts.iter().map(|each| each.script.program());
     let mut text = "const standIn = name => new Proxy(function () {}, {

@@ -1,4 +1,4 @@
-//! What came of test files, as data: for people, as JSON and as JUnit's XML.
+//! The results of test files and tests.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -6,101 +6,101 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-/// What came of one test file.
+/// The result of one test file.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct FileOutcome {
-    /// Its path.
+    /// The path of the file.
     pub file: String,
-    /// Why it did not run, or not to its end: errors as text.
+    /// The errors that prevented the file from running to completion.
     pub errors: Vec<String>,
-    /// Whether it did not compile, or a script under test did not.
+    /// Whether the file or a script under test failed to compile.
     pub broken: bool,
-    /// Its tests, in the order of the text.
+    /// The tests, in source order.
     pub tests: Vec<TestOutcome>,
-    /// Lines that were printed while it was read.
+    /// The lines printed while the file's top level ran.
     pub output: Vec<String>,
-    /// How long it took.
+    /// The time that the file took.
     #[serde(serialize_with = "milliseconds", rename = "duration_ms")]
     pub duration: Duration,
-    /// The files that it was made from.
+    /// The files that were read to run it.
     #[serde(skip)]
     pub read: BTreeSet<PathBuf>,
-    /// Whether its scripts were looked for around it.
+    /// Whether its scripts were found by searching its directory.
     #[serde(skip)]
     pub looked_around: bool,
 }
 
-/// What came of one test.
+/// The result of one test.
 #[derive(Clone, Debug, Serialize)]
 pub struct TestOutcome {
-    /// The names of the blocks around it, and its own.
+    /// The names of the enclosing `describe` blocks, followed by the test's name.
     pub name: Vec<String>,
-    /// How it ended.
+    /// The status.
     pub status: Status,
-    /// The line on which it stands.
+    /// The line of the test's declaration.
     pub line: Option<u32>,
-    /// How long it took.
+    /// The time that the test took.
     #[serde(serialize_with = "milliseconds", rename = "duration_ms")]
     pub duration: Duration,
-    /// Why it failed.
+    /// The failure, if the test failed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failure: Option<Failure>,
-    /// Lines that it printed, and that its workers did.
+    /// The lines printed by the test and its workers.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub output: Vec<String>,
 }
 
-/// How a test ended.
+/// The status of a test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Status {
-    /// It held.
+    /// The test passed.
     Passed,
-    /// It did not.
+    /// The test failed.
     Failed,
-    /// It was left out by `.skip`, or by another's `.only`.
+    /// The test was excluded by `.skip`, or by `.only` on another test.
     Skipped,
-    /// It is to be written.
+    /// The test was declared with `.todo`.
     Todo,
-    /// It does not match `--filter`, or came after a failure with `--bail`.
+    /// The test does not match `--filter`, or follows a failure with `--bail`.
     NotRun,
 }
 
-/// Why a test failed.
+/// The failure of a test.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Failure {
-    /// What was expected and what came, in several lines.
+    /// The message, which may span several lines.
     pub message: String,
-    /// Where in the test file.
+    /// The location in the test file.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub place: Option<Place>,
-    /// The line there, underlined.
+    /// The source line, with a marker under the column.
     #[serde(skip)]
     pub excerpt: String,
-    /// Errors of workers, each with the place in its script.
+    /// The rendered script errors of workers.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub worker_errors: Vec<String>,
 }
 
-/// A place in a file.
+/// A position in a source file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Place {
-    /// Its path.
+    /// The path of the file.
     pub file: String,
-    /// 1-based.
+    /// The line, starting at 1.
     pub line: u32,
-    /// 1-based.
+    /// The column, starting at 1.
     pub column: u32,
 }
 
 impl FileOutcome {
-    /// Whether something failed.
+    /// Returns whether the file had an error or a failed test.
     #[must_use]
     pub fn failed(&self) -> bool {
         !self.errors.is_empty() || self.count(Status::Failed) > 0
     }
 
-    /// How many tests ended so.
+    /// Counts the tests with a status.
     #[must_use]
     pub fn count(&self, status: Status) -> usize {
         self.tests
@@ -111,7 +111,7 @@ impl FileOutcome {
 }
 
 impl TestOutcome {
-    /// Its whole name.
+    /// Returns the test's name, prefixed with those of its blocks.
     #[must_use]
     pub fn full_name(&self) -> String {
         self.name.join(" > ")
@@ -119,7 +119,7 @@ impl TestOutcome {
 }
 
 impl Failure {
-    /// A failure without a place.
+    /// Creates a failure without a location.
     pub(super) fn of(message: String) -> Failure {
         Failure {
             message,
@@ -127,7 +127,7 @@ impl Failure {
         }
     }
 
-    /// The whole as text.
+    /// Formats the message, source excerpt and worker errors.
     pub(super) fn to_text(&self) -> String {
         let parts = [&self.message, &self.excerpt];
         let own = parts.into_iter().filter(|part| !part.is_empty());

@@ -1,5 +1,4 @@
-//! Where an error arose, for people: frames of the engine's stack, the line in the source, errors of scripts
-//! as `check` shows those of the compiler.
+//! Maps the engine's stack traces and script errors to source locations and excerpts.
 
 use vm::{ScriptError, Source};
 
@@ -8,7 +7,7 @@ use super::modules::file_of;
 use super::outcome::Place;
 use crate::script_errors;
 
-/// The places in files of the bundle that a stack of the engine names, innermost first.
+/// Returns the locations of a stack trace that are in the bundle, innermost first.
 pub(super) fn places(stack: &str, bundle: &Bundle) -> Vec<Place> {
     stack
         .lines()
@@ -17,7 +16,7 @@ pub(super) fn places(stack: &str, bundle: &Bundle) -> Vec<Place> {
         .collect()
 }
 
-/// `name (file:line:column)` or `file:line:column`.
+/// Parses `name (file:line:column)` or `file:line:column`.
 fn place(frame: &str) -> Option<Place> {
     let inside = frame.rsplit_once(" (").map_or(frame, |(_, inside)| inside);
     let inside = inside.trim_end_matches(')');
@@ -30,7 +29,7 @@ fn place(frame: &str) -> Option<Place> {
     })
 }
 
-/// The place and its line, with a mark under the column.
+/// Formats a location and its source line, with a marker under the column.
 pub(super) fn excerpt(place: &Place, bundle: &Bundle) -> String {
     let mut text = format!("at {}:{}:{}", place.file, place.line, place.column);
     let module = bundle.modules.get(&place.file);
@@ -48,7 +47,7 @@ pub(super) fn excerpt(place: &Place, bundle: &Bundle) -> String {
     text
 }
 
-/// The name at a place, with what stands before it and a dot: `a.b` where the place is that of `b`.
+/// Returns the dotted name that ends at a location, such as `a.b` for the location of `b`.
 pub(super) fn expression(place: &Place, bundle: &Bundle) -> Option<String> {
     let module = bundle.modules.get(&place.file)?;
     let line = module.source.text.lines().nth(place.line as usize - 1)?;
@@ -70,8 +69,7 @@ fn name_at(line: &str, column: usize) -> Option<String> {
     (length > 0).then(|| name.to_owned())
 }
 
-/// An error of a script, with the line of its innermost frame underlined. Frames name files as the program
-/// does; they are shown under their paths.
+/// Renders a script error, showing files by path instead of by their names in the program.
 pub(super) fn script_error(error: &ScriptError, script: &TestScript, colours: bool) -> String {
     let names = script.script.program().sources().iter();
     let files: Vec<(&str, &Source)> = names

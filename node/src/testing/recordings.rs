@@ -1,4 +1,4 @@
-//! Recordings that tests play, for `js/recording.js`: `sandbox::recording` with the scripts under test.
+//! The native functions behind `js/recording.js`, which replay recordings on the scripts under test.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -14,13 +14,13 @@ use super::survival::{self, said};
 use super::values::{error_of, value_of};
 use super::workers::{Shared, data, define};
 
-/// A recording that a test plays, and the question that it is to answer.
+/// A replay in progress, and the request that the test must answer next.
 struct Open {
     playing: Playing,
     question: Option<Question>,
 }
 
-/// Makes the functions that `js/recording.js` takes over.
+/// Defines the native functions as the global `__recordings`.
 pub(super) fn install<'js>(ctx: &Ctx<'js>, shared: &Rc<Shared>, bundle: &Rc<Bundle>) -> Result<()> {
     let native = Object::new(ctx.clone())?;
     survival::install(ctx, &native, (shared, bundle))?;
@@ -64,14 +64,14 @@ pub(super) fn install<'js>(ctx: &Ctx<'js>, shared: &Rc<Shared>, bundle: &Rc<Bund
 
 fn open<'a>(ctx: &Ctx<'_>, all: &'a mut [Open], id: usize) -> Result<&'a mut Open> {
     let open = all.get_mut(id);
-    open.ok_or_else(|| Exception::throw_internal(ctx, "there is no such recording"))
+    open.ok_or_else(|| Exception::throw_internal(ctx, "unknown recording"))
 }
 
 fn thrown(ctx: &Ctx<'_>, error: &RecordingError) -> rquickjs::Error {
     Exception::throw_message(ctx, &said(error))
 }
 
-/// Finds the workers of a recording among the scripts under test, and gives them what was recorded.
+/// Matches the recording's workers to the scripts under test, and starts the replay.
 fn begin(text: &str, bundle: &Bundle) -> std::result::Result<Playing, String> {
     let recording = read(text).map_err(|error| said(&error))?;
     let programs = programs(&recording, bundle)?;
@@ -95,11 +95,11 @@ fn programs(
         let mut found: Vec<usize> = exported.map(|(at, _)| *at).collect();
         let is_child = found.is_empty();
         if is_child {
-            // A child that others cannot name.
+            // A child worker that is not exported.
             let all = 0..bundle.scripts.len();
             found.extend(all.filter(|at| script(*at).worker(worker).is_some()));
         }
-        // Of several scripts with that worker, the one that was deployed is meant.
+        // If several scripts define the worker, prefer the one that was deployed.
         let deployed = recording
             .scripts
             .iter()
@@ -121,7 +121,7 @@ fn programs(
                     .iter()
                     .map(|at| format!("`{}`", bundle.scripts[*at].path));
                 return Err(format!(
-                    "`{worker}` may be that of {}: import the script that is meant",
+                    "`{worker}` is ambiguous: it may come from {}; import the intended script",
                     files.collect::<Vec<_>>().join(" or ")
                 ));
             }
@@ -130,7 +130,7 @@ fn programs(
     Ok(programs)
 }
 
-/// A question as JSON.
+/// Serializes a request as JSON.
 fn shown(question: &Question) -> String {
     let message = question.message.to_json();
     let text = |text: String| vm::Data::from(text.as_str()).to_json();
@@ -141,7 +141,7 @@ fn shown(question: &Question) -> String {
     )
 }
 
-/// What came of it, as values of the test.
+/// Converts the outcome of a replay into JavaScript values.
 fn played<'js>(ctx: &Ctx<'js>, playing: &Playing) -> Result<Object<'js>> {
     let made = Object::new(ctx.clone())?;
     if let Some(difference) = playing.difference() {

@@ -1,5 +1,4 @@
-//! What tests in JavaScript say in place of an answer: errors, work in progress, nothing. `js/worker.js` comes before it,
-//! `sandbox::testing` after it. Leaves to others: answers (`workers`).
+//! The native functions through which a mock service rejects a call or leaves it pending.
 
 use std::rc::Rc;
 
@@ -42,7 +41,7 @@ pub(super) fn install<'js>(
                       progress: Option<String>| {
         let for_ms = time.map(|time| {
             vm::duration_ms(&time).ok_or_else(|| {
-                let what = format!("`working` needs a time such as \"30s\", got {time:?}");
+                let what = format!("`working` needs a duration such as \"30s\", got {time:?}");
                 Exception::throw_type(&ctx, &what)
             })
         });
@@ -56,7 +55,7 @@ pub(super) fn install<'js>(
     define(ctx, native, "leaveOpen", leave)
 }
 
-/// The call of that name, where it still waits.
+/// Returns the pending call with this name.
 fn open(worker: &TestWorker, name: &str) -> Option<CallId> {
     let open = worker.open_calls();
     let mut calls = open.iter().map(|open| open.call);

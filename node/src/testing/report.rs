@@ -1,5 +1,4 @@
-//! What came of tests: lines for people as each file ends and a summary, JSON for programs, JUnit's XML for
-//! build servers.
+//! Reports test results as text, JSON or JUnit XML.
 
 use std::fmt::Write as _;
 use std::io::IsTerminal;
@@ -12,7 +11,7 @@ use serde::Serialize;
 use super::outcome::{Failure, FileOutcome, Status, TestOutcome};
 use crate::output;
 
-/// Colours of a terminal, or nothing.
+/// Terminal colour codes, which are empty if colour is disabled.
 struct Palette {
     red: &'static str,
     green: &'static str,
@@ -47,27 +46,27 @@ impl Palette {
     }
 }
 
-/// What all files came to.
+/// Totals over all test files.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 pub struct Summary {
-    /// Test files that ran.
+    /// The number of test files.
     pub files: usize,
-    /// Files that did not run, or not to their end.
+    /// The number of files that did not run to completion.
     pub broken_files: usize,
-    /// Tests that held.
+    /// The number of tests that passed.
     pub passed: usize,
-    /// Tests that did not.
+    /// The number of tests that failed.
     pub failed: usize,
-    /// Tests that were left out by `.skip` or `.only`.
+    /// The number of tests excluded by `.skip` or `.only`.
     pub skipped: usize,
-    /// Tests that are to be written.
+    /// The number of `.todo` tests.
     pub todo: usize,
-    /// Tests that do not match the filter, or came after a failure with `--bail`.
+    /// The number of tests that do not match the filter, or follow a failure with `--bail`.
     pub not_run: usize,
 }
 
 impl Summary {
-    /// The sums over files.
+    /// Sums the results of `files`.
     #[must_use]
     pub fn of(files: &[FileOutcome]) -> Summary {
         let count = |status| files.iter().map(|file| file.count(status)).sum();
@@ -83,7 +82,7 @@ impl Summary {
     }
 }
 
-/// Prints what came of a file, for people.
+/// Prints the results of one file as text.
 pub fn file(outcome: &FileOutcome) {
     output::line(text_of(outcome, &Palette::of_standard_output()).trim_end());
 }
@@ -177,7 +176,7 @@ fn indented(text: &str, by: usize) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// Prints the last lines, for people.
+/// Prints the summary line.
 pub fn summary(files: &[FileOutcome], took: Duration) {
     let colours = Palette::of_standard_output();
     let Palette {
@@ -219,10 +218,10 @@ pub fn summary(files: &[FileOutcome], took: Duration) {
     ));
 }
 
-/// Prints all as JSON.
+/// Prints all results as JSON.
 ///
 /// # Errors
-/// None that can arise from such data.
+/// Fails only if serialization fails.
 pub fn json(files: &[FileOutcome], took: Duration) -> anyhow::Result<()> {
     #[derive(Serialize)]
     struct All<'a> {
@@ -238,10 +237,10 @@ pub fn json(files: &[FileOutcome], took: Duration) -> anyhow::Result<()> {
     })
 }
 
-/// Writes JUnit's XML.
+/// Writes a JUnit XML report.
 ///
 /// # Errors
-/// The file cannot be written.
+/// Fails if the file cannot be written.
 pub fn junit(path: &Path, files: &[FileOutcome], took: Duration) -> anyhow::Result<()> {
     std::fs::write(path, junit_text(files, took))
         .with_context(|| format!("cannot write `{}`", path.display()))
@@ -321,7 +320,7 @@ fn junit_case(file: &FileOutcome, test: &TestOutcome, xml: &mut String) {
     xml.push_str("</testcase>\n");
 }
 
-/// Text inside XML; what XML cannot hold is left out.
+/// Escapes text for XML, dropping the control characters that XML does not allow.
 fn escaped(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {

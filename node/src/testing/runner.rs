@@ -1,58 +1,16 @@
-//! Runs test files side by side, and gives what came of them in the order of the files.
+//! Runs test files in parallel and reports their results in order.
 
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc;
-use std::time::Duration;
 
 use super::bundle::Bundle;
 use super::engine;
 use super::limits::THREAD_STACK_BYTES;
 use super::outcome::FileOutcome;
+use super::settings::Settings;
 
-/// How tests are run.
-#[derive(Debug)]
-pub struct Settings {
-    /// Only tests whose whole name has this.
-    pub filter: Option<String>,
-    /// Whether the first failure is the last.
-    pub bail: bool,
-    /// How long a test may take.
-    pub timeout: Duration,
-    /// Whether one has failed.
-    failed: AtomicBool,
-}
-
-impl Settings {
-    /// Settings for one run.
-    #[must_use]
-    pub fn new(filter: Option<String>, bail: bool, timeout: Duration) -> Settings {
-        Settings {
-            filter,
-            bail,
-            timeout,
-            failed: AtomicBool::new(false),
-        }
-    }
-
-    /// Whether a test is to be run.
-    pub(super) fn takes(&self, name: &[String]) -> bool {
-        let filter = self.filter.as_deref();
-        filter.is_none_or(|filter| name.join(" > ").contains(filter))
-    }
-
-    /// Whether no other test is to begin.
-    pub(super) fn stops(&self) -> bool {
-        self.bail && self.failed.load(Ordering::Relaxed)
-    }
-
-    /// A test has failed.
-    pub(super) fn note_failure(&self) {
-        self.failed.store(true, Ordering::Relaxed);
-    }
-}
-
-/// Runs files; `done` gets what came of each, in their order, as soon as those before it are done.
+/// Runs the files in parallel, and passes each result to `done` in the order of `files`.
 pub fn run(files: &[PathBuf], settings: &Settings, mut done: impl FnMut(FileOutcome)) {
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     let next = AtomicUsize::new(0);

@@ -1,5 +1,6 @@
-//! `toSurvive`: whether recorded instances could take a script under test. `js/recording.js` comes before it,
-//! [`sandbox::recording`] after it. Guarantees: what a script does otherwise than recorded is printed, and fails no test.
+//! Implements `toSurvive`, which checks that recorded instances could migrate to a script under test.
+//!
+//! Behaviour that merely differs from the recording is printed, and does not fail the test.
 
 use std::rc::Rc;
 
@@ -14,10 +15,10 @@ use super::places::script_error;
 use super::workers::{Shared, define};
 use crate::output;
 
-/// What scripts do otherwise is printed so often.
+/// The maximum number of differences to print.
 const NOTES: usize = 5;
 
-/// Defines `survive`, which gives what speaks against the new script.
+/// Defines `survive`, which returns the problems that a migration would cause.
 pub(super) fn install<'js>(
     ctx: &Ctx<'js>,
     native: &Object<'js>,
@@ -31,8 +32,7 @@ pub(super) fn install<'js>(
                         accept: Vec<String>,
                         place: Vec<String>| {
         let script = bundle.scripts.get(script);
-        let script =
-            script.ok_or_else(|| Exception::throw_internal(&ctx, "there is no such script"))?;
+        let script = script.ok_or_else(|| Exception::throw_internal(&ctx, "unknown script"))?;
         let wishes = wishes(&accept, &place);
         let survival = wishes.and_then(|wishes| judge(&story, script, &worker, &wishes));
         let survival = survival.map_err(|why| Exception::throw_message(&ctx, &why))?;
@@ -46,12 +46,12 @@ pub(super) fn install<'js>(
     define(ctx, native, "survive", survive)
 }
 
-/// What the test says to be right, in the words of `troupe deploy`.
+/// Parses the `accept` and `place` options, which correspond to the flags of `troupe deploy`.
 fn wishes(accept: &[String], place: &[String]) -> std::result::Result<Wishes, String> {
     let accept = accept.iter().map(|word| {
         let known = serde_json::from_value::<Accept>(Value::from(word.as_str()));
         known.map_err(|_| {
-            format!("`{word}` accepts nothing: there are order, keys, undo, lost and shape")
+            format!("invalid `accept` value `{word}`; expected order, keys, undo, lost or shape")
         })
     });
     let accept: Vec<Accept> = accept.collect::<std::result::Result<_, _>>()?;
@@ -62,7 +62,7 @@ fn wishes(accept: &[String], place: &[String]) -> std::result::Result<Wishes, St
     })
 }
 
-/// Why a recording cannot be played.
+/// Formats a recording error with its code.
 pub(super) fn said(error: &RecordingError) -> String {
     format!("{}: {error}", error.code())
 }
@@ -88,7 +88,7 @@ fn stays(stayed: &Stayed) -> String {
         remedy,
     } = stayed;
     let mut said = format!(
-        "{instance} would keep its script after step {step}, where it waits at {at}: {why}\n  {text}"
+        "{instance} could not migrate after step {step}, while waiting at {at}: {why}\n  {text}"
     );
     if let Some(remedy) = remedy {
         said.push_str(&format!("\n  {remedy}"));
@@ -103,10 +103,10 @@ fn throws(threw: &Threw, script: &TestScript) -> String {
         error,
     } = threw;
     let shown = script_error(error, script, output::colours());
-    format!("{instance} throws when the new script is taken after step {step}\n{shown}")
+    format!("{instance} throws if it migrates after step {step}\n{shown}")
 }
 
-/// What the script does otherwise, in lines.
+/// Formats the differences from the recording.
 fn notes(others: &[Difference]) -> Vec<String> {
     let shown = others.iter().take(NOTES).map(|other| {
         let value = |value: &Option<Value>| {
@@ -119,7 +119,9 @@ fn notes(others: &[Difference]) -> Vec<String> {
     });
     let mut notes: Vec<String> = shown.collect();
     if let more @ 1.. = others.len().saturating_sub(NOTES) {
-        notes.push(format!("note: … and {more} more that are not as recorded"));
+        notes.push(format!(
+            "note: … and {more} more differences from the recording"
+        ));
     }
     notes
 }

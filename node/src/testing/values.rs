@@ -1,10 +1,10 @@
-//! Data of workers as values of the test's engine: maps, sets, dates and `undefined` as they are.
+//! Converts VM data into values of the test engine, preserving maps, sets, dates and `undefined`.
 
 use rquickjs::function::Constructor;
 use rquickjs::{Array, Ctx, FromJs, IntoJs, Object, Result, Value};
 use vm::{Data, ScriptError};
 
-/// The value of data. Its depth is bounded, as that of all data.
+/// Converts a value. The recursion is safe because the VM limits the depth of data.
 pub(super) fn value_of<'js>(ctx: &Ctx<'js>, data: &Data) -> Result<Value<'js>> {
     match data {
         Data::Undefined | Data::Symbolic(_) | Data::Function(_) => {
@@ -40,7 +40,7 @@ pub(super) fn value_of<'js>(ctx: &Ctx<'js>, data: &Data) -> Result<Value<'js>> {
                 expression.flags().to_string(),
             ))
         }
-        // Texts, errors and addresses, as their JSON has them.
+        // Strings, errors and addresses use their JSON form.
         other => ctx.json_parse(other.to_json()),
     }
 }
@@ -59,7 +59,7 @@ fn construct<'js>(ctx: &Ctx<'js>, kind: &str, argument: Value<'js>) -> Result<Va
     Value::from_js(ctx, made)
 }
 
-/// An error of a script, with its code, message, stack and value.
+/// Converts a script error into an object with its code, message, stack and value.
 pub(super) fn error_of<'js>(ctx: &Ctx<'js>, error: &ScriptError) -> Result<Value<'js>> {
     let made = Object::new(ctx.clone())?;
     made.set("code", error.code.as_str())?;

@@ -1,5 +1,4 @@
-//! `troupe test --watch`: runs again what a change concerns: the test files that were made from a changed
-//! file, those that look for scripts around them, and new ones.
+//! `troupe test --watch`: reruns the test files that depend on a changed file, and runs new ones.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -9,17 +8,18 @@ use std::time::Duration;
 use anyhow::Context;
 use notify::{RecommendedWatcher, RecursiveMode, Watcher};
 
-use super::discovery::{find, is_module, is_test, plain};
+use super::discovery::{find, plain};
 use super::outcome::FileOutcome;
 use crate::output;
+use crate::sources::{is_module, is_test};
 
-/// How long changes are gathered: editors write a file in several steps.
+/// The debounce time for file changes. Editors write a file in several steps.
 const SETTLE: Duration = Duration::from_millis(80);
 
-/// Runs the tests and waits for changes, until the program is interrupted. `run` runs files and prints.
+/// Calls `run` with all test files, then with the affected ones after each change, until interrupted.
 ///
 /// # Errors
-/// The folders cannot be watched.
+/// Fails if the directories cannot be watched or `run` fails.
 pub fn watch(
     paths: &[PathBuf],
     mut run: impl FnMut(&[PathBuf]) -> anyhow::Result<Vec<FileOutcome>>,
@@ -30,7 +30,7 @@ pub fn watch(
         if let Ok(event) = event.map_err(|error| output::error(&error.into()))
             && !event.kind.is_access()
         {
-            // The receiver is gone when the program ends.
+            // The receiver is dropped on exit.
             let _ = sender.send(event.paths);
         }
     })?;
@@ -45,10 +45,10 @@ pub fn watch(
                 add(&mut watcher, &folder)?;
             }
         }
-        output::line("\nwaiting for changes; Ctrl-C ends");
+        output::line("\nwaiting for changes; press Ctrl-C to exit");
         concerned = loop {
             let changed = gather(&changes)?;
-            // Files that are gone are no longer tests; without any, the next change may bring one.
+            // Drop deleted tests. Finding none is not an error, since a later change may add one.
             let tests = find(paths).unwrap_or_default();
             known.retain(|outcome| tests.iter().any(|test| *test == Path::new(&outcome.file)));
             let next = concerned_by(&changed, &known, tests);
@@ -59,7 +59,7 @@ pub fn watch(
     }
 }
 
-/// The folders of all that was read, and those that were named.
+/// Returns the directories of the named paths and of all files that were read.
 fn folders(paths: &[PathBuf], known: &[FileOutcome]) -> BTreeSet<PathBuf> {
     let named: Vec<PathBuf> = if paths.is_empty() {
         vec![PathBuf::from(".")]
@@ -95,7 +95,7 @@ fn add(watcher: &mut RecommendedWatcher, folder: &Path) -> anyhow::Result<()> {
         .with_context(|| format!("cannot watch `{}`", folder.display()))
 }
 
-/// Waits for a change, and for those that come with it.
+/// Waits for a change and collects those that follow within the debounce time.
 fn gather(changes: &Receiver<Vec<PathBuf>>) -> anyhow::Result<BTreeSet<PathBuf>> {
     let mut changed: BTreeSet<PathBuf> = changes.recv()?.into_iter().collect();
     loop {
@@ -113,7 +113,7 @@ fn gather(changes: &Receiver<Vec<PathBuf>>) -> anyhow::Result<BTreeSet<PathBuf>>
     Ok(changed.into_iter().map(own).collect())
 }
 
-/// The tests that changed files concern.
+/// Returns the tests that the changed files affect.
 fn concerned_by(
     changed: &BTreeSet<PathBuf>,
     known: &[FileOutcome],

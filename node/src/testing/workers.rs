@@ -1,5 +1,4 @@
-//! The workers under test, for `js/worker.js`: each function that it calls does one thing of a
-//! [`sandbox::testing::TestWorker`].
+//! The native functions behind `js/worker.js`, each of which wraps a method of [`sandbox::testing::TestWorker`].
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -15,7 +14,7 @@ use super::bundle::Bundle;
 use super::limits::OUTPUT_LINES;
 use super::values::{error_of, value_of};
 
-/// What a test file's functions share.
+/// The state shared by the native functions of one test file.
 pub(super) struct Shared {
     bundle: Rc<Bundle>,
     workers: RefCell<Vec<Tested>>,
@@ -27,11 +26,11 @@ pub(super) struct Shared {
 struct Tested {
     script: usize,
     worker: TestWorker,
-    /// How many of its failures the test has seen, or were reported.
+    /// The number of failures that the test has read or that have been reported.
     seen: usize,
-    /// How many of its lines were printed.
+    /// The number of log lines that have been printed.
     printed: usize,
-    /// Whether it was said that it takes messages of other keys.
+    /// Whether the warning about messages with other keys has been printed.
     mixes_keys: bool,
 }
 
@@ -45,7 +44,7 @@ impl Shared {
         })
     }
 
-    /// Prints a line.
+    /// Appends a line to the test's output.
     pub(super) fn print(&self, line: String) {
         let mut output = self.output.borrow_mut();
         if output.len() < OUTPUT_LINES {
@@ -55,18 +54,18 @@ impl Shared {
         }
     }
 
-    /// The lines that were printed since the last call.
+    /// Returns and clears the output.
     pub(super) fn take_output(&self) -> Vec<String> {
         let mut output = std::mem::take(&mut *self.output.borrow_mut());
         let left_out = std::mem::take(&mut *self.lines_left_out.borrow_mut());
         if left_out > 0 {
-            output.push(format!("… and {left_out} lines more"));
+            output.push(format!("… and {left_out} more lines"));
         }
         output
     }
 
-    /// Script errors that the test has not looked at, each with the place of its script. `fail` is no error of a script: a worker may fail as
-    /// it should.
+    /// Returns the script errors that the test has not read, each with its script's index. Failures caused by `fail`
+    /// are intentional and are excluded.
     pub(super) fn take_unseen(&self) -> Vec<(usize, vm::ScriptError)> {
         let mut unseen = Vec::new();
         for tested in self.workers.borrow_mut().iter_mut() {
@@ -80,7 +79,7 @@ impl Shared {
         unseen
     }
 
-    /// Does something with a worker; then prints what it wrote.
+    /// Calls `act` on a worker, then prints the worker's new log lines.
     pub(super) fn with<T>(
         &self,
         ctx: &Ctx<'_>,
@@ -89,7 +88,7 @@ impl Shared {
     ) -> Result<T> {
         let mut workers = self.workers.borrow_mut();
         let Some(tested) = workers.get_mut(id as usize) else {
-            return Err(Exception::throw_internal(ctx, "there is no such worker"));
+            return Err(Exception::throw_internal(ctx, "unknown worker"));
         };
         let done = act(&mut tested.worker);
         for line in &tested.worker.log()[tested.printed..] {
@@ -99,7 +98,7 @@ impl Shared {
         done.map_err(|error| throw(ctx, &error))
     }
 
-    /// Looks at how a worker stands: the test has seen its failures, then.
+    /// Reads from a worker and marks its failures as seen by the test.
     fn look<T>(&self, ctx: &Ctx<'_>, id: u32, see: impl FnOnce(&TestWorker) -> T) -> Result<T> {
         let seen = self.with(ctx, id, |worker| Ok(see(worker)))?;
         if let Some(tested) = self.workers.borrow_mut().get_mut(id as usize) {
@@ -108,7 +107,7 @@ impl Shared {
         Ok(seen)
     }
 
-    /// Says once of a worker that it is given what a cluster would give to another instance.
+    /// Warns, once per worker, about a message that a cluster would route to another instance.
     fn note_key(&self, id: u32, message: &Data) {
         let mut workers = self.workers.borrow_mut();
         let tested = workers
@@ -121,8 +120,8 @@ impl Shared {
         };
         tested.mixes_keys = true;
         self.print(format!(
-            "note: a message of the key \"{key}\" is given to {own}: a cluster would give it to {}/{key}; \
-             a test runs one instance, `new {}({{ key }})` says which",
+            "note: a message with the key \"{key}\" was sent to {own}, but a cluster would route it to {}/{key}; \
+             a test runs one instance, which `new {}({{ key }})` selects",
             own.name(),
             own.name()
         ));
@@ -131,7 +130,7 @@ impl Shared {
     fn start(&self, ctx: &Ctx<'_>, script: u32, options: TestOptions) -> Result<u32> {
         let at = script as usize;
         let Some(script) = self.bundle.scripts.get(at) else {
-            return Err(Exception::throw_internal(ctx, "there is no such script"));
+            return Err(Exception::throw_internal(ctx, "unknown script"));
         };
         let worker = TestWorker::new(script.script.program().clone(), options);
         let worker = worker.map_err(|error| throw(ctx, &error))?;
@@ -154,28 +153,27 @@ fn throw(ctx: &Ctx<'_>, error: &TestError) -> rquickjs::Error {
 
 pub(super) fn data(ctx: &Ctx<'_>, json: &str) -> Result<Data> {
     Data::from_json(json, &Limits::default())
-        .map_err(|error| Exception::throw_type(ctx, &format!("this is no message: {error}")))
+        .map_err(|error| Exception::throw_type(ctx, &format!("invalid message: {error}")))
 }
 
-/// The address of a child, where one is meant.
+/// Parses the optional address of a child.
 fn child(text: Option<String>) -> Option<Address> {
     Address::parse(Namespace::default(), &text?).ok()
 }
 
-/// How the worker stands, or a child.
+/// Returns the outcome of a child, or of the worker itself.
 fn end_of(worker: &TestWorker, child: Option<&Address>) -> Option<End> {
     worker.end_of(child.or_else(|| worker.address())?)
 }
 
-/// Makes the functions that `js/worker.js` and `js/main.js` take over.
-pub(super) fn install<'js>(ctx: &Ctx<'js>, shared: &Rc<Shared>) -> Result<()> {
+/// Defines the native functions for `js/worker.js` and `js/main.js`. Returns their object, to which more can be added.
+pub(super) fn install<'js>(ctx: &Ctx<'js>, shared: &Rc<Shared>) -> Result<Object<'js>> {
     let native = Object::new(ctx.clone())?;
     install_inputs(ctx, &native, shared)?;
     install_calls(ctx, &native, shared)?;
     install_views(ctx, &native, shared)?;
-    super::refusals::install(ctx, &native, shared)?;
     install_standing(ctx, &native, shared)?;
-    ctx.globals().set("__troupe", native)?;
+    ctx.globals().set("__troupe", native.clone())?;
     let closest = |name: String, names: Vec<String>| {
         let names = names.iter().map(String::as_str);
         vm::closest(&name, names).map(str::to_owned)
@@ -184,7 +182,8 @@ pub(super) fn install<'js>(ctx: &Ctx<'js>, shared: &Rc<Shared>) -> Result<()> {
     ctx.globals().set("__closest", closest)?;
     let shared = shared.clone();
     let log = Function::new(ctx.clone(), move |line: String| shared.print(line))?;
-    ctx.globals().set("__log", log)
+    ctx.globals().set("__log", log)?;
+    Ok(native)
 }
 
 pub(super) fn define<'js, P>(
@@ -257,7 +256,8 @@ fn install_inputs<'js>(ctx: &Ctx<'js>, native: &Object<'js>, shared: &Rc<Shared>
     define(ctx, native, "nextDue", next_due)
 }
 
-/// Sources: `kind` is that of an error, and the text its message; otherwise the text is a value's JSON.
+/// Defines the functions for reactive sources. If `kind` is set, `text` is an error message; otherwise it is a JSON
+/// value.
 fn install_sources<'js>(ctx: &Ctx<'js>, native: &Object<'js>, shared: &Rc<Shared>) -> Result<()> {
     let own = shared.clone();
     let set = move |ctx: Ctx<'js>,
@@ -266,7 +266,7 @@ fn install_sources<'js>(ctx: &Ctx<'js>, native: &Object<'js>, shared: &Rc<Shared
                     kind: Option<String>,
                     text: Option<String>| {
         let source: TestSource = serde_json::from_str(&source)
-            .map_err(|error| Exception::throw_type(&ctx, &format!("this is no source: {error}")))?;
+            .map_err(|error| Exception::throw_type(&ctx, &format!("invalid source: {error}")))?;
         if let Some(kind) = kind {
             let mut known = ErrorKind::ALL.into_iter();
             let kind = known.find(|each| each.name() == kind);
@@ -452,7 +452,7 @@ fn emitted(all: &[Emitted]) -> String {
             Intent::Answer(_) => "reply",
             _ => "send",
         };
-        // Of a step that may be for a service.
+        // Steps that may go to a service carry an idempotency key.
         let hex = |key: vm::StepKey| transport::hex(&key.0);
         let step = match emitted.intent {
             Intent::Step(key) | Intent::Repeat(key) => format!(",\"key\":\"{}\"", hex(key)),

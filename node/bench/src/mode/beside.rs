@@ -1,6 +1,5 @@
-//! What small adds wait for while something large goes on beside them: a backup that is read, values of 8 MiB that are
-//! committed, or a query that looks through all workers. First the adds alone, then the same adds with it. Before it comes the command line; the nodes
-//! come after it.
+//! Measures the latency of adds before and during background work: backups, 8 MiB values, or queries over all
+//! instances.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,36 +17,30 @@ use crate::pace::Load;
 use crate::report::{Figure, Row};
 use crate::rounds::{check, measure, prepare};
 use crate::seen::Seen;
-use crate::servers::Servers;
+use crate::servers::{Script, Servers};
 use crate::traffic::{Client, Reply};
-use crate::work::Script;
 use crate::work::adds::Adds;
 
-/// Adds due each second, where `--rate` says nothing: far fewer than a node can do, so that waits are not those of a
-/// queue.
+/// The default rate. It is far below capacity, so that latencies do not include queueing.
 const RATE: u64 = 1_000;
-/// Clients, where `--clients` says nothing.
+/// The default number of clients.
 const CLIENTS: u32 = 64;
-/// Clients that send large values, one after the other.
+/// The number of clients that send large values.
 const LARGE_CLIENTS: usize = 2;
-/// Bytes of the text of a large value: a little less than a message may have.
+/// The size of a large value, slightly below the message limit.
 const LARGE_BYTES: usize = (8 << 20) - (1 << 10);
-/// How long a backup may take.
+/// The timeout of a backup.
 const PATIENCE: Duration = Duration::from_secs(600);
 const BLOB: Script = ("blob.js", include_str!("../workers/blob.js"));
 
-/// What went on beside the adds.
+/// Progress counters of the background work.
 #[derive(Default)]
 struct Beside {
     done: AtomicU64,
-    /// Bytes, or of a query workers.
+    /// Bytes transferred, or instances scanned for a query.
     bytes: AtomicU64,
 }
 
-/// Measures adds alone, and beside backups or large values.
-///
-/// # Errors
-/// Nothing succeeds, what should go on beside it fails, or something was lost or done twice.
 pub(crate) async fn beside(
     servers: &Servers,
     arguments: &BenchArguments,
@@ -59,7 +52,7 @@ pub(crate) async fn beside(
         _ => ("values of 8 MiB", "l"),
     };
     let job = prepare(servers, Adds::new("add", family, arguments.workers)).await?;
-    // Each counter once: a backup of none would take no time.
+    // Create every counter first, so that there is data to back up or scan.
     let each = Load {
         count: Some(arguments.workers),
         ..Load::closed(CLIENTS, PATIENCE)
@@ -73,12 +66,12 @@ pub(crate) async fn beside(
     };
     let alone = measure(servers, &job, &load, arguments.rounds).await?;
     let (beside, start) = (Arc::new(Beside::default()), Instant::now());
-    // It ends with this set.
+    // Dropping the set aborts the background work.
     let mut others = others(servers, work, &beside);
     let together = tokio::select! {
         measured = measure(servers, &job, &load, arguments.rounds) => measured?,
         Some(ended) = others.join_next() => match ended? {
-            Ok(()) => bail!("{what}: it ended by itself"),
+            Ok(()) => bail!("{what}: the background work stopped unexpectedly"),
             Err(error) => return Err(error.context(what)),
         },
     };
@@ -88,7 +81,7 @@ pub(crate) async fn beside(
     let done = beside.done.load(Ordering::Relaxed) as f64;
     ensure!(
         done > 0.0,
-        "{what}: not one was done meanwhile; measure for more --seconds"
+        "{what}: none completed during the measurement; raise --seconds"
     );
     let bytes = beside.bytes.load(Ordering::Relaxed) as f64;
     let nodes = servers.settings.nodes;
@@ -139,7 +132,7 @@ fn others(servers: &Servers, work: Work, beside: &Arc<Beside>) -> JoinSet<anyhow
     others
 }
 
-/// Reads backups, one after the other.
+/// Downloads backups in a loop.
 async fn backups(mut client: Client, beside: Arc<Beside>) -> anyhow::Result<()> {
     loop {
         let asked = client.call(Method::POST, "/v1/cluster/backup", None, Bytes::new());
@@ -147,7 +140,7 @@ async fn backups(mut client: Client, beside: Arc<Beside>) -> anyhow::Result<()> 
     }
 }
 
-/// Looks through all counters, again and again.
+/// Queries all counters in a loop.
 async fn queries(mut client: Client, beside: Arc<Beside>) -> anyhow::Result<()> {
     let mut request = QueryRequest {
         matches: Some("s => s < 0".to_owned()),
@@ -164,7 +157,7 @@ async fn queries(mut client: Client, beside: Arc<Beside>) -> anyhow::Result<()> 
     }
 }
 
-/// Sends large values to one instance, one after the other.
+/// Sends large values to one instance in a loop.
 async fn large(mut client: Client, number: usize, beside: Arc<Beside>) -> anyhow::Result<()> {
     let path = format!("/v1/workers/Blob/instances/{number}/messages");
     let text = "x".repeat(LARGE_BYTES);

@@ -1,5 +1,4 @@
-//! Whether cost stays flat as work grows: over ever more workers, after ever more messages to one worker,
-//! over ever more shards.
+//! Measures how cost scales with the number of instances, messages per instance, and shards.
 
 use std::time::Duration;
 
@@ -16,20 +15,19 @@ use crate::servers::{Servers, Settings};
 use crate::work::Work;
 use crate::work::adds::Adds;
 
-/// Clients.
 const CLIENTS: u32 = 64;
-/// Where curves over workers and messages end, unless `--up-to` says otherwise.
+/// The default upper limit for instances and messages.
 const UP_TO: u64 = 100_000;
-/// Where the curve over shards ends, unless `--up-to` says otherwise.
+/// The default upper limit for shards.
 const SHARDS_UP_TO: u64 = 64;
-/// Workers from which on what they take shows beside what the node takes.
+/// The number of instances from which their resource usage is measurable against the node's baseline.
 const MANY: u64 = 10_000;
-/// How long nodes rest before that is read: longer than their state takes to be written.
+/// The idle time before measuring memory and files. It is longer than the nodes need to write their state.
 const REST: Duration = Duration::from_secs(8);
-/// Adds of one measurement on the curve over messages, at most: few beside those that came before.
+/// The maximum number of adds per measurement of `messages`, which is small relative to a long history.
 const ADDS: u64 = 5_000;
 
-/// Powers of a base from 1 up to a number, which is the last.
+/// Returns the powers of `base` below `up_to`, followed by `up_to`.
 fn powers(base: u64, up_to: u64) -> Vec<u64> {
     let below = std::iter::successors(Some(1), |power| Some(power * base));
     let mut powers: Vec<u64> = below.take_while(|power| *power < up_to).collect();
@@ -37,11 +35,8 @@ fn powers(base: u64, up_to: u64) -> Vec<u64> {
     powers
 }
 
-/// Over 1, 10, 100 … workers: their first messages, then adds to any of them; and where there are many, what
-/// they take in memory and in files, and a restart. Those of one number stay when the next comes.
-///
-/// # Errors
-/// Nothing succeeds, or something was lost.
+/// Measures first and subsequent adds for 1, 10, 100, … instances. For large counts, it also measures memory, disk
+/// usage and restart time. Instances of earlier counts remain.
 pub(crate) async fn workers(
     servers: &mut Servers,
     arguments: &BenchArguments,
@@ -71,7 +66,7 @@ pub(crate) async fn workers(
     Ok((rows, figures))
 }
 
-/// What a cluster with many workers takes that does nothing, and how long a node of it needs after a kill.
+/// Measures the memory and disk usage of an idle cluster, and the restart time of a killed node.
 async fn at_rest(servers: &mut Servers, count: u64, before: u64) -> anyhow::Result<Vec<Figure>> {
     let nodes = servers.settings.nodes;
     tokio::time::sleep(REST).await;
@@ -106,17 +101,14 @@ fn resident(servers: &Servers) -> anyhow::Result<u64> {
     servers.node_processes().map(resident_bytes).sum()
 }
 
-/// Bytes of all nodes' files in a folder of their data.
+/// Returns the total size of the subdirectory `name` over all nodes.
 fn files(servers: &Servers, name: &str) -> anyhow::Result<u64> {
     (0..servers.addresses.len())
         .map(|place| stored_bytes(&servers.data(place).join(name)))
         .sum()
 }
 
-/// Adds to one worker after 1, 10, 100 … messages.
-///
-/// # Errors
-/// Nothing succeeds, or something was lost.
+/// Measures adds to one instance that has already received 1, 10, 100, … messages.
 pub(crate) async fn messages(
     servers: &Servers,
     arguments: &BenchArguments,
@@ -126,7 +118,7 @@ pub(crate) async fn messages(
     for count in powers(10, up_to) {
         let mut rounds = Vec::new();
         for number in 1..=arguments.rounds {
-            // A worker that has had exactly so many.
+            // A new instance for each round, so that its history has the exact length.
             let family = format!("after{count}-{number}-");
             let adds = Adds::new(&format!("add to a worker after {count}"), &family, 1);
             let job = Job::new(adds);
@@ -145,10 +137,7 @@ pub(crate) async fn messages(
     Ok(rows)
 }
 
-/// Adds and hops over 1, 4, 16 … shards, each on a cluster of its own.
-///
-/// # Errors
-/// Nothing succeeds, or something was lost.
+/// Measures adds and hops with 1, 4, 16, … shards, each on a new cluster.
 pub(crate) async fn shards(arguments: &BenchArguments, nodes: u32) -> anyhow::Result<Vec<Row>> {
     let mut rows = Vec::new();
     for count in powers(4, arguments.up_to.unwrap_or(SHARDS_UP_TO)) {

@@ -1,7 +1,7 @@
-//! Nodes lost one after the other (`ways` says how) while adds are due at a constant rate: the longest wait of any request,
-//! after the loss and again after the return. A client does as a careful program would: it goes on to the
-//! next node with the same idempotency key until it is answered. At the end every counter has to hold
-//! exactly what was acknowledged.
+//! Measures the maximum latency of adds at a constant rate, after each injected fault and after each recovery.
+//!
+//! Clients retry on the next node with the same idempotency key. At the end, every counter must equal its acknowledged
+//! adds.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -25,18 +25,18 @@ use crate::servers::Servers;
 use crate::work::Work;
 use crate::work::adds::Adds;
 
-/// Adds due each second, where `--rate` says nothing: what is measured is waiting, not throughput.
+/// The default rate. It is low because this benchmark measures latency, not throughput.
 const RATE: u64 = 500;
-/// Clients, where `--clients` says nothing: enough that no request waits for one while shards have no leader.
+/// The default number of clients. It is high enough that one is free even while shards have no leader.
 const CLIENTS: u32 = 512;
-/// How long a client waits for a node before it goes on to the next.
+/// The time after which a client retries on the next node.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// The same where nodes may hang, which a client notices in no other way.
+/// The shorter timeout for faults that a client can detect only by timing out.
 const PATIENCE_WITH_HANGS: Duration = Duration::from_millis(250);
-/// How long leads may take to be spread again before the next loss: with few shards a node may get none.
+/// How long to wait for a node to lead a shard before its fault. With few shards, it may never lead one.
 const SPREAD_WITHIN: Duration = Duration::from_secs(5);
 
-/// One node, gone and back.
+/// One fault and the recovery from it.
 struct Loss {
     way: Way,
     place: usize,
@@ -47,10 +47,7 @@ struct Loss {
     end: Instant,
 }
 
-/// Loses as many nodes as asked. A single node is down until it is back.
-///
-/// # Errors
-/// A node does not come back, or an add was lost or done twice.
+/// Injects `--kills` faults. A single node is restarted immediately.
 pub(crate) async fn failover(
     servers: &mut Servers,
     arguments: &BenchArguments,
@@ -63,7 +60,7 @@ pub(crate) async fn failover(
     let hangs = !arguments.planned && arguments.fault != Fault::Kill;
     ensure!(
         servers.addresses.len() > 1 || !needs_others(arguments),
-        "a single node has no network or bus to lose: measure this with --nodes 3"
+        "network and bus faults require several nodes; pass --nodes 3"
     );
     let load = Load {
         clients: arguments.clients.first().copied().unwrap_or(CLIENTS),
@@ -93,12 +90,12 @@ pub(crate) async fn failover(
     pace.stop();
     driving.await??;
     check(servers, &job).await?;
-    let series = seen.series().context("waits were kept over time")?;
+    let series = seen.series().context("latencies were recorded over time")?;
     let waits = seen.waits();
     if let Some(path) = &arguments.picture {
         let svg = picture(&name, &series.points(), &marks(&series, &losses));
         std::fs::write(path, svg).with_context(|| format!("cannot write `{}`", path.display()))?;
-        progress::note(&format!("drawn: {}", path.display()));
+        progress::note(&format!("chart written to {}", path.display()));
     }
     if arguments.output == Form::Table {
         (output.line)(&distribution(&waits.from_due_us));
@@ -152,7 +149,7 @@ async fn lose_all(
 
 fn line(turn: u32, loss: &Loss, series: &Series) -> String {
     format!(
-        "{} {}: {} led {} shards: longest wait {:.0} ms; back after {:.0} ms, longest wait then {:.0} ms",
+        "{} {}: {} led {} shards; maximum latency {:.0} ms; recovered in {:.0} ms, then maximum latency {:.0} ms",
         loss.way.name(),
         turn + 1,
         loss.way.of_whom(loss.place),

@@ -1,6 +1,6 @@
-//! The latency of a well-behaved worker: alone, beside the migration of another worker, and beside runaway workers.
+//! Measures the latency of a well-behaved worker alone, during another worker's migration, and next to runaway workers.
 //!
-//! Each runaway lasts one round and is then ended with `kill --all`, which is timed too.
+//! Each runaway lasts one round and is then stopped with `kill --all`, which is also timed.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -17,26 +17,23 @@ use crate::pace::{Load, Pace};
 use crate::progress;
 use crate::report::{Figure, Row};
 use crate::rounds::{check, measure, prepare, round, round_beside};
-use crate::servers::Servers;
+use crate::servers::{Script, Servers};
 use crate::traffic::Client;
+use crate::work::Work;
 use crate::work::adds::Adds;
 use crate::work::savers::Savers;
-use crate::work::{Script, Work};
 
-/// Adds per second unless `--rate` is given: few enough not to queue behind each other.
+/// The default rate. It is low enough that adds do not queue behind each other.
 const RATE: u64 = 1_000;
-/// Clients unless `--clients` is given.
+/// The default number of clients.
 const CLIENTS: u32 = 64;
-/// Counters that the adds are spread over, so that every shard has some.
+/// The number of counters, which is enough to cover every shard.
 const COUNTERS: u64 = 1_000;
 const RUNAWAY: Script = ("runaway.js", include_str!("../workers/runaway.js"));
-/// How long the queued work of a killed worker may take to be discarded.
+/// The timeout for discarding the queued work of a killed worker.
 const BACKLOG_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Measures the same adds in each situation.
-///
-/// # Errors
-/// An add was lost or done twice, a worker did not migrate, or a runaway did not run or did not stop.
+/// Measures the same adds in each situation. Fails if a runaway does not run or cannot be stopped.
 pub(crate) async fn isolation(
     servers: &Servers,
     arguments: &BenchArguments,
@@ -72,7 +69,7 @@ pub(crate) async fn isolation(
     let what = format!("migration of {} workers", arguments.workers);
     figures.push(figure(what, "s", moved.took.as_secs_f64())?);
 
-    // A loop in most shards, and children in all of them.
+    // Enough starts to put a loop in most shards and children in all of them.
     let runaways = [
         ("Loop", "self-send loops", 2 * servers.settings.shards),
         ("Tree", "multiplying children", 1),
@@ -87,7 +84,7 @@ pub(crate) async fn isolation(
 
     let mut rows = Vec::new();
     for (situation, row) in situations {
-        let p99 = row.waits_ms.context("an add has a wait")?.p99;
+        let p99 = row.waits_ms.context("no latencies were recorded")?.p99;
         figures.push(figure(format!("p99 of adds {situation}"), "ms", p99)?);
         let work = format!("add {situation}");
         rows.push(Row { work, ..row });
@@ -95,7 +92,7 @@ pub(crate) async fn isolation(
     Ok((rows, figures))
 }
 
-/// One round beside a runaway, and how long it then takes to stop it.
+/// Measures one round next to a runaway, and the time to stop the runaway.
 async fn beside_runaway(
     servers: &Servers,
     adds: &Arc<Job<Adds>>,
@@ -114,15 +111,15 @@ async fn beside_runaway(
     }
     let (row, _) = round(servers, adds, load).await?;
     let running = await_backlog(&mut client, name, true).await;
-    running.with_context(|| format!("{name} has stopped by itself"))?;
+    running.with_context(|| format!("{name} stopped before it was killed"))?;
     let start = Instant::now();
     let _: WorkerActionView = client.ask(&format!("/v1/workers/{name}/kill"), &()).await?;
     let stopped = await_backlog(&mut client, name, false).await;
-    stopped.with_context(|| format!("{name} survives `kill --all`"))?;
+    stopped.with_context(|| format!("{name} is still running after `kill --all`"))?;
     Ok((row, start.elapsed()))
 }
 
-/// Waits until a worker has a backlog, or has none.
+/// Waits until the presence of a backlog for the worker equals `expected`.
 async fn await_backlog(client: &mut Client, name: &str, expected: bool) -> anyhow::Result<()> {
     let start = Instant::now();
     loop {

@@ -1,4 +1,4 @@
-//! Work under load on nodes that run: adds, fan-in, workflows, timers, a mixture, and the ring.
+//! Measures throughput and latency of adds, fan-in, workflows, timers, the mixed workload and the ring.
 
 use std::time::Duration;
 
@@ -12,13 +12,10 @@ use crate::work::Work;
 use crate::work::ring::Ring;
 use crate::work::timers::{DELAY, Timers};
 
-/// Timers that become due each second, where `--rate` says nothing.
+/// The default number of timers per second.
 const TIMERS: u64 = 500;
 
-/// Measures each number of clients, and reads back.
-///
-/// # Errors
-/// Nothing succeeds, or something was lost or done twice.
+/// Measures a workload for each number of clients, then verifies its results.
 pub(crate) async fn requests<W: Work>(
     servers: &Servers,
     arguments: &BenchArguments,
@@ -38,7 +35,7 @@ pub(crate) async fn requests<W: Work>(
     Ok(rows)
 }
 
-/// The clients that the arguments name, or these.
+/// Returns the client counts of `--clients`, or else `clients`.
 fn chosen<'a>(arguments: &'a BenchArguments, clients: &'a [u32]) -> &'a [u32] {
     if arguments.clients.is_empty() {
         clients
@@ -47,17 +44,14 @@ fn chosen<'a>(arguments: &'a BenchArguments, clients: &'a [u32]) -> &'a [u32] {
     }
 }
 
-/// Measures timers that become due at a rate.
-///
-/// # Errors
-/// As for [`requests`].
+/// Measures the lateness of timers that fire at a fixed rate.
 pub(crate) async fn timers(
     servers: &Servers,
     arguments: &BenchArguments,
 ) -> anyhow::Result<(Vec<Row>, Vec<Figure>)> {
     let rate = arguments.rate.unwrap_or(TIMERS);
     let job = prepare(servers, Timers::new()).await?;
-    // As many as wait at a time, twice over.
+    // Use twice as many clients as there are pending timers.
     let waiting = rate * u64::try_from(DELAY.as_millis()).unwrap_or(u64::MAX) / 1000;
     let clients = u32::try_from(waiting * 2).unwrap_or(u32::MAX).max(64);
     let load = Load {
@@ -76,13 +70,9 @@ pub(crate) async fn timers(
     Ok((vec![row], figures))
 }
 
-/// Measures the ring.
-///
-/// # Errors
-/// A token or a hop is lost.
 pub(crate) async fn ring(servers: &Servers, arguments: &BenchArguments) -> anyhow::Result<Row> {
     let tokens = chosen(arguments, &[64])[0];
-    progress::note("starting the workers of the ring");
+    progress::note("starting the instances of the ring");
     let mut ring = Ring::start(servers, arguments.workers, tokens).await?;
     ring.measure(arguments.seconds, arguments.rounds).await
 }

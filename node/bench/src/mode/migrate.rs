@@ -1,5 +1,4 @@
-//! How long running workers take to move to a new program, and what adds wait for meanwhile: first the adds alone, then
-//! the same adds while the program is deployed and all workers take it.
+//! Measures the duration of a migration, and the latency of adds before and during it.
 
 use std::time::{Duration, Instant};
 
@@ -16,16 +15,16 @@ use crate::servers::Servers;
 use crate::work::Work;
 use crate::work::savers::{NEXT, Savers};
 
-/// Adds due each second, where `--rate` says nothing.
+/// The default rate.
 const RATE: u64 = 1_000;
-/// Clients, where `--clients` says nothing.
+/// The default number of clients.
 const CLIENTS: u32 = 64;
-/// Adds after the move, which only the new program counts.
+/// The number of adds after the migration, which only the new program counts.
 const AFTER: u64 = 1_000;
-/// How long the move may take.
+/// The timeout of the migration.
 pub(super) const MOVED_WITHIN: Duration = Duration::from_secs(1800);
 
-/// The move of all workers.
+/// The result of migrating all instances.
 pub(super) struct Move {
     workers: u64,
     moved: u64,
@@ -33,10 +32,7 @@ pub(super) struct Move {
     pub(super) took: Duration,
 }
 
-/// Measures adds alone, and beside a move of all workers.
-///
-/// # Errors
-/// A worker keeps the old program, or an add was lost or done twice.
+/// Runs the benchmark. Fails if an instance does not migrate.
 pub(crate) async fn migrate(
     servers: &Servers,
     arguments: &BenchArguments,
@@ -86,8 +82,8 @@ pub(super) async fn move_all(servers: &Servers, workers: u64) -> anyhow::Result<
     let why = waits().find_map(|wait| wait.why.as_deref());
     ensure!(
         stayed == 0,
-        "{stayed} workers keep the old program: {}",
-        why.unwrap_or("they began meanwhile")
+        "{stayed} instances were not migrated: {}",
+        why.unwrap_or("they started during the migration")
     );
     Ok(Move {
         workers,
@@ -106,7 +102,7 @@ impl Move {
         beside: &Row,
     ) -> anyhow::Result<Vec<Figure>> {
         let waits = before.waits_ms.zip(beside.waits_ms);
-        let (before, beside) = waits.context("an add has a wait")?;
+        let (before, beside) = waits.context("no latencies were recorded")?;
         let seconds = self.took.as_secs_f64();
         let figure = |name: &str, unit: &str, value: f64| {
             let what = format!("new code for {} running workers: {name}", self.workers);

@@ -1,5 +1,4 @@
-//! What can be measured, one file for each kind of question. Comes after the command line; each starts what
-//! it needs, or takes nodes that run, and returns rows and figures.
+//! The benchmarks. Each starts a cluster or uses a running one, and returns rows and figures.
 
 pub(super) mod beside;
 pub(super) mod curves;

@@ -1,6 +1,7 @@
-//! Twice as much as the cluster can do: first what it does when clients wait for their answers, then twice
-//! that rate whether they are answered or not. What is done should stay as much, what is done should not wait
-//! ever longer, and the rest should be refused with a time to come back.
+//! Measures capacity with a closed loop, then sends twice that rate with an open loop.
+//!
+//! Under overload, throughput should stay at capacity, latency should stay bounded, and the excess should be rejected
+//! with `Retry-After`.
 
 use std::time::Duration;
 
@@ -14,19 +15,15 @@ use crate::rounds::{check, measure, prepare, round};
 use crate::servers::Servers;
 use crate::work::adds::Adds;
 
-/// Clients that wait for their answers, where `--clients` says nothing.
+/// The default number of closed-loop clients.
 const WAITING: u32 = 256;
-/// How much more than the cluster can do is sent.
+/// The overload as a multiple of capacity.
 const TIMES: f64 = 2.0;
-/// Most requests that are under way at a time: more than a cluster should let wait.
+/// The maximum number of requests in flight. It exceeds what a cluster should queue.
 const UNDER_WAY: u32 = 8_192;
-/// Files beside connections that a process opens.
+/// The number of open files needed in addition to connections.
 const FILES: u64 = 1_000;
 
-/// Measures capacity, then the same work at twice that rate.
-///
-/// # Errors
-/// Nothing is done, or something was lost.
 pub(crate) async fn overload(
     servers: &Servers,
     arguments: &BenchArguments,
@@ -57,7 +54,7 @@ pub(crate) async fn overload(
     let (refused, without_time) = seen.refusals();
     ensure!(
         without_time == 0,
-        "{without_time} of {refused} refusals did not say when to come back"
+        "{without_time} of {refused} rejections had no Retry-After header"
     );
     let nodes = servers.settings.nodes;
     let waits = seen.waits();
@@ -86,10 +83,7 @@ pub(crate) async fn overload(
     Ok((vec![capacity, over], figures))
 }
 
-/// Lets this process and the nodes that it starts open as many connections as an overload takes.
-///
-/// # Errors
-/// The system allows too few.
+/// Raises the open file limit, which the nodes inherit, to cover the connections of an overload.
 pub(crate) fn allow_many_files() -> anyhow::Result<()> {
     let wanted = u64::from(UNDER_WAY) + FILES;
     let limit = getrlimit(Resource::Nofile);
@@ -100,7 +94,7 @@ pub(crate) fn allow_many_files() -> anyhow::Result<()> {
     };
     ensure!(
         is_enough || setrlimit(Resource::Nofile, raised).is_ok(),
-        "an overload takes {wanted} open files; allow them with `ulimit -n {wanted}`"
+        "the overload benchmark needs {wanted} open files; run `ulimit -n {wanted}`"
     );
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! How long a look at the past takes: the state of one worker after any of its steps, computed from its history.
+//! Measures the time to compute a past state of one instance from its history.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -17,15 +17,12 @@ use crate::servers::Servers;
 use crate::work::Work;
 use crate::work::adds::Adds;
 
-/// Steps of the worker, unless `--up-to` says otherwise.
+/// The default length of the history.
 const STEPS: u64 = 10_000;
-/// From one to the next, round and round: a prime, so that they lie everywhere.
+/// The distance between queried steps. A prime spreads them over the whole history.
 const STRIDE: u64 = 7_919;
 
-/// Adds to one counter, and then asks what it was after steps all over its history.
-///
-/// # Errors
-/// A state is not the one that the counter had.
+/// Builds the history of one counter, then queries and verifies its past states.
 pub(crate) async fn past(
     servers: &Servers,
     arguments: &BenchArguments,
@@ -39,7 +36,7 @@ pub(crate) async fn past(
     let until = Instant::now() + Duration::from_secs(arguments.seconds);
     let mut look = 0;
     while Instant::now() < until {
-        // The first step is the start, and each after it adds one.
+        // The first step is the start, and each later step adds one.
         let step = 1 + look * STRIDE % steps;
         let path = format!("/v1/workers/Counter/instances/past0/states?at={step}");
         let reply = client.call(Method::GET, &path, None, Bytes::new()).await?;

@@ -1,5 +1,4 @@
-//! How long it takes until something is done: from nothing, after a kill, and what nodes take that do
-//! nothing.
+//! Measures startup time, restart time and idle resource usage.
 
 use std::time::{Duration, Instant};
 
@@ -14,21 +13,17 @@ use crate::servers::{Servers, Settings};
 use crate::work::Work;
 use crate::work::adds::Adds;
 
-/// How long nodes rest before they are looked at: what a start changed of the state is written 5 s after it, a table
-/// for each shard, and is no part of doing nothing.
+/// The delay before measuring idle nodes. It excludes the state tables that nodes write 5 s after startup.
 const REST: Duration = Duration::from_secs(10);
-/// How long they are looked at, at least.
+/// The minimum duration of the idle measurement.
 const LOOK: Duration = Duration::from_secs(5);
-/// Clients that make workers before a kill.
+/// The number of clients that create instances.
 const CLIENTS: u32 = 64;
 
-/// Adds before each further kill.
+/// The number of adds before each kill except the first.
 const TAIL: u64 = 10_000;
 
-/// From the start of the processes to the first durable add.
-///
-/// # Errors
-/// They do not serve.
+/// Measures the time from process start to the first durable add.
 pub(crate) async fn start(arguments: &BenchArguments, nodes: u32) -> anyhow::Result<Vec<Figure>> {
     let settings = Settings::new(arguments, nodes);
     let mut took = Vec::new();
@@ -45,17 +40,14 @@ pub(crate) async fn start(arguments: &BenchArguments, nodes: u32) -> anyhow::Res
     Ok(vec![Figure::of(what, nodes, "ms", &took)?])
 }
 
-/// A node with workers is killed and started again: until it serves, and until an add through it is durable.
-///
-/// # Errors
-/// It does not come back, or something was lost.
+/// Measures the time from killing a node until it is ready, and until an add through it is durable.
 pub(crate) async fn restart(arguments: &BenchArguments, nodes: u32) -> anyhow::Result<Vec<Figure>> {
     let mut servers = Servers::start(&Settings::new(arguments, nodes)).await?;
     let job = Job::new(Adds::new("durable add", "restart", arguments.workers));
     servers.deploy(&job.work.scripts()).await?;
     let (mut serves, mut added) = (Vec::new(), Vec::new());
     for number in 1..=arguments.rounds {
-        // All of them once; then a few, so that each start finds something in its log.
+        // Create all instances first. Later rounds add fewer, so that each restart has some log to replay.
         let adds = if number == 1 {
             arguments.workers
         } else {
@@ -70,7 +62,7 @@ pub(crate) async fn restart(arguments: &BenchArguments, nodes: u32) -> anyhow::R
         servers.first_add(place).await?;
         added.push(ms(start.elapsed()));
         progress::note(&format!(
-            "{} workers, kill {number}: serves after {:.0} ms",
+            "{} workers, kill {number}: serving after {:.0} ms",
             arguments.workers,
             ms(start.elapsed())
         ));
@@ -95,10 +87,7 @@ pub(crate) async fn restart(arguments: &BenchArguments, nodes: u32) -> anyhow::R
     ])
 }
 
-/// Does so many operations: adds to each of so many counters, where they are adds.
-///
-/// # Errors
-/// A client panicked.
+/// Runs `counters` operations without measuring them.
 pub(crate) async fn make<W: Work>(
     servers: &Servers,
     job: &std::sync::Arc<Job<W>>,
@@ -111,10 +100,7 @@ pub(crate) async fn make<W: Work>(
     drive(job, servers, &load, &std::sync::Arc::new(Seen::new())).await
 }
 
-/// Memory and CPU of nodes that do nothing.
-///
-/// # Errors
-/// A node is gone.
+/// Measures the memory and CPU usage of idle nodes.
 pub(crate) async fn idle(
     servers: &Servers,
     arguments: &BenchArguments,
@@ -140,7 +126,7 @@ pub(crate) async fn idle(
     ])
 }
 
-/// Milliseconds.
+/// Converts a duration to milliseconds.
 pub(crate) fn ms(took: Duration) -> f64 {
     took.as_secs_f64() * 1000.0
 }

@@ -1,5 +1,4 @@
-//! How nodes are lost, and how they come back: a process that is killed or hangs, a network that is cut, a bus that
-//! is gone, or a node that is drained. `failover` comes before it, the servers after it.
+//! Injects faults and recovers from them: kills, pauses, partitions, bus outages and drains.
 
 use std::time::{Duration, Instant};
 
@@ -9,25 +8,24 @@ use serde_json::json;
 use crate::arguments::{BenchArguments, Fault};
 use crate::servers::Servers;
 
-/// How long the bus is away: about as long as its own upgrade takes it.
+/// The duration of a bus outage, about that of upgrading the NATS server.
 const BUS_AWAY: Duration = Duration::from_secs(1);
-/// How long leads may take to be handed over.
+/// The timeout for leadership transfers.
 const LEADS_WITHIN: Duration = Duration::from_secs(20);
-/// How often that is looked for.
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 
-/// How a node goes.
+/// A fault to inject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Way {
     Kill,
     Pause,
     Drain,
-    /// What it sends is lost, what is sent to it, or both.
+    /// Drops a node's outgoing packets, incoming packets, or both.
     Cut {
         out: bool,
         back: bool,
     },
-    /// The bus is gone instead.
+    /// Kills the NATS server instead of a node.
     Bus,
 }
 
@@ -44,7 +42,7 @@ const DEAF: Way = Way::Cut {
     back: true,
 };
 
-/// The ways that come in turn, and what they are called together.
+/// Returns the faults to cycle through, and their label in the results.
 fn ways(arguments: &BenchArguments) -> (&'static [Way], &'static str) {
     match arguments.fault {
         _ if arguments.planned => (&[Way::Drain], "drain"),
@@ -62,24 +60,24 @@ fn ways(arguments: &BenchArguments) -> (&'static [Way], &'static str) {
     }
 }
 
-/// What the ways are called together.
+/// Returns the label of the selected faults.
 pub(super) fn manner(arguments: &BenchArguments) -> &'static str {
     ways(arguments).1
 }
 
-/// Whether a network is cut.
+/// Returns whether the selected faults include a partition.
 pub(crate) fn cuts(arguments: &BenchArguments) -> bool {
     let (ways, _) = ways(arguments);
     ways.iter().any(|way| matches!(way, Way::Cut { .. }))
 }
 
-/// Whether there has to be more than one node.
+/// Returns whether the selected faults require several nodes.
 pub(super) fn needs_others(arguments: &BenchArguments) -> bool {
     cuts(arguments) || ways(arguments).0.contains(&Way::Bus)
 }
 
 impl Way {
-    /// How the node of that turn goes.
+    /// Returns the fault for iteration `turn`.
     pub(super) fn of(arguments: &BenchArguments, turn: u32) -> Way {
         let (ways, _) = ways(arguments);
         ways[turn as usize % ways.len()]
@@ -97,7 +95,7 @@ impl Way {
         }
     }
 
-    /// The name of what is lost.
+    /// Returns the name of the affected process.
     pub(super) fn of_whom(self, place: usize) -> String {
         match self {
             Way::Bus => "nats".to_owned(),
@@ -105,12 +103,11 @@ impl Way {
         }
     }
 
-    /// How long it is away, where that is not for the user to say.
+    /// Returns the fault's duration, if it is fixed rather than set by `--watch`.
     pub(super) fn lasts(self) -> Option<Duration> {
         (self == Way::Bus).then_some(BUS_AWAY)
     }
 
-    /// The node at a place goes.
     pub(super) async fn lose(self, servers: &mut Servers, place: usize) -> anyhow::Result<()> {
         match self {
             Way::Kill => servers.kill(place),
@@ -121,7 +118,6 @@ impl Way {
         }
     }
 
-    /// The node at a place comes back.
     pub(super) async fn bring_back(
         self,
         servers: &mut Servers,
@@ -137,7 +133,7 @@ impl Way {
     }
 }
 
-/// Drains a node until it leads nothing, or lets it take leads again.
+/// Drains or undrains a node, and waits until it leads no shards or some shards, respectively.
 async fn drain(servers: &Servers, place: usize, away: bool) -> anyhow::Result<()> {
     let verb = if away { "drain" } else { "undrain" };
     let path = format!("/v1/cluster/nodes/{}/{verb}", Servers::name(place));
@@ -153,11 +149,14 @@ async fn drain(servers: &Servers, place: usize, away: bool) -> anyhow::Result<()
         String::from_utf8_lossy(&reply.body)
     );
     let led = until_leads(servers, place, LEADS_WITHIN, |leads| (leads == 0) == away).await?;
-    ensure!((led == 0) == away, "{path}: it still leads {led} shards");
+    ensure!(
+        (led == 0) == away,
+        "{path}: timed out with the node leading {led} shards"
+    );
     Ok(())
 }
 
-/// Waits until a node leads as many shards as wanted; gives up after a while. Returns how many it leads.
+/// Waits until the number of shards that a node leads satisfies `wanted`, or until the timeout. Returns that number.
 pub(super) async fn until_leads(
     servers: &Servers,
     place: usize,

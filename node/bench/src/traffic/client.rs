@@ -1,5 +1,4 @@
-//! A client that does not give up: it goes on to the next node when one fails or is overloaded, until its
-//! request is answered, always with the same idempotency key.
+//! An HTTP client that retries on the next node, with the same idempotency key, if a node fails or is overloaded.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -10,23 +9,23 @@ use hyper::{Method, StatusCode};
 
 use super::{Answer, Connection, ConnectionError};
 
-/// How long one attempt may take, unless the client is told otherwise.
+/// The default timeout of the first attempt.
 const ATTEMPT_DEADLINE: Duration = Duration::from_secs(3);
-/// How long all attempts may take together.
+/// The time after which no more attempts are made.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(30);
-/// The pause after an attempt that failed.
+/// The delay after a failed attempt.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// An answer, and what it took.
+/// A response, with the retries and time that it took.
 #[derive(Debug)]
 pub struct Reply {
     /// The HTTP status.
     pub status: StatusCode,
     /// The body.
     pub body: Bytes,
-    /// Attempts that failed before it.
+    /// The number of failed attempts.
     pub retries: u32,
-    /// From the first attempt to the answer.
+    /// The time from the first attempt to the response.
     pub took: Duration,
 }
 
@@ -38,7 +37,7 @@ impl Reply {
     }
 }
 
-/// One client with one connection at a time.
+/// A retrying client with one connection at a time.
 pub struct Client {
     nodes: Vec<SocketAddr>,
     current: usize,
@@ -47,7 +46,7 @@ pub struct Client {
 }
 
 impl Client {
-    /// A client of these nodes that begins with the one at `first`.
+    /// Creates a client that tries the node at index `first` first.
     #[must_use]
     pub fn new(nodes: Vec<SocketAddr>, first: usize) -> Client {
         Client {
@@ -58,24 +57,23 @@ impl Client {
         }
     }
 
-    /// The same client, for requests that take their time, such as a deploy.
+    /// Sets a long attempt timeout, for slow requests such as deploys.
     #[must_use]
     pub fn patient(self) -> Client {
         self.attempting_for(GIVE_UP_AFTER)
     }
 
-    /// The same client, which goes on to the next node when one has not answered for so long; the next gets twice
-    /// as long.
+    /// Sets the timeout of the first attempt. It doubles after each attempt that times out.
     #[must_use]
     pub fn attempting_for(mut self, deadline: Duration) -> Client {
         self.attempt_deadline = deadline;
         self
     }
 
-    /// Sends a request until a node answers with anything but an overload or an outage.
+    /// Sends a request, retrying after connection errors and retryable statuses.
     ///
     /// # Errors
-    /// No node answered for half a minute.
+    /// Fails if no attempt succeeds within 30 seconds.
     pub async fn call(
         &mut self,
         method: Method,
@@ -96,7 +94,7 @@ impl Client {
                 )
                 .await;
             if let Err(ConnectionError::Deadline(_)) = attempt {
-                // Or those who are too impatient for a slow cluster would ask it for ever.
+                // Otherwise every attempt could time out on a slow cluster.
                 deadline *= 2;
             }
             let why = match attempt {
@@ -116,7 +114,7 @@ impl Client {
                 Err(error) => error.to_string(),
             };
             if start.elapsed() > GIVE_UP_AFTER {
-                anyhow::bail!("{path}: no answer in {GIVE_UP_AFTER:?}; the last one: {why}");
+                anyhow::bail!("{path}: no response within {GIVE_UP_AFTER:?}; last error: {why}");
             }
             retries += 1;
             self.connection = None;
@@ -125,10 +123,10 @@ impl Client {
         }
     }
 
-    /// `POST` of a JSON value.
+    /// Sends a `POST` request with a JSON body.
     ///
     /// # Errors
-    /// As for [`Client::call`].
+    /// See [`Client::call`].
     pub async fn post(
         &mut self,
         path: &str,
@@ -144,19 +142,19 @@ impl Client {
         .await
     }
 
-    /// `GET` of a JSON value.
+    /// Sends a `GET` request and parses the JSON response.
     ///
     /// # Errors
-    /// As for [`Client::call`]; the answer is no success.
+    /// Fails like [`Client::call`], or if the status is not a success.
     pub async fn get<T: serde::de::DeserializeOwned>(&mut self, path: &str) -> anyhow::Result<T> {
         let reply = self.call(Method::GET, path, None, Bytes::new()).await?;
         reply.read().with_context(|| format!("GET {path}"))
     }
 
-    /// `POST` of a JSON value that is answered with one.
+    /// Sends a `POST` request with a JSON body and parses the JSON response.
     ///
     /// # Errors
-    /// As for [`Client::get`].
+    /// See [`Client::get`].
     pub async fn ask<T: serde::de::DeserializeOwned>(
         &mut self,
         path: &str,
@@ -177,7 +175,7 @@ impl Client {
     ) -> Result<Answer, ConnectionError> {
         let connection = match &mut self.connection {
             Some(connection) => connection,
-            // A node that hangs takes connections only until its queue of them is full.
+            // Connecting can block too: a hung node's listen backlog fills up.
             empty => {
                 let opening = Connection::open(self.nodes[self.current]);
                 let opened = tokio::time::timeout(deadline, opening).await;
@@ -195,7 +193,6 @@ impl Client {
     }
 }
 
-/// Statuses that another attempt may change.
 fn is_passing(status: StatusCode) -> bool {
     matches!(
         status,
@@ -212,7 +209,7 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
-    /// A node that answers every request with nothing.
+    /// Starts a server that returns an empty response to every request.
     async fn answers() -> SocketAddr {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
@@ -233,7 +230,7 @@ mod tests {
         socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let hangs = socket.listen(1).unwrap();
         let hanging = hangs.local_addr().unwrap();
-        // Its queue is full once a connection is not made at once.
+        // The backlog is full once a connection attempt blocks.
         let mut queue = Vec::new();
         let moment = Duration::from_millis(200);
         while let Ok(stream) = tokio::time::timeout(moment, TcpStream::connect(hanging)).await {

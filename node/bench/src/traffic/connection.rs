@@ -1,4 +1,4 @@
-//! One keep-alive HTTP/1.1 connection: one request at a time, little more than its bytes.
+//! A minimal keep-alive HTTP/1.1 connection with one request in flight.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -15,29 +15,29 @@ use tokio_rustls::rustls::pki_types::ServerName;
 
 use super::secured::secured;
 
-/// Why a request got no answer.
+/// The reason why a request got no response.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ConnectionError {
     /// The node cannot be reached.
     #[error("cannot connect: {0}")]
     Connect(#[from] std::io::Error),
-    /// The connection broke; whether the request was carried out is not known.
-    #[error("the connection broke: {0}")]
+    /// The connection was lost. The request may have been applied.
+    #[error("connection lost: {0}")]
     Broke(#[from] hyper::Error),
-    /// The request cannot be written.
-    #[error("the request cannot be written: {0}")]
+    /// The request is malformed.
+    #[error("invalid request: {0}")]
     Request(#[from] hyper::http::Error),
-    /// No answer in time; whether the request was carried out is not known.
-    #[error("no answer in {} ms", .0.as_millis())]
+    /// The request timed out. It may have been applied.
+    #[error("no response within {} ms", .0.as_millis())]
     Deadline(Duration),
 }
 
-/// What a node answered.
+/// An HTTP response.
 #[derive(Clone, Debug)]
 pub(crate) struct Answer {
     /// The HTTP status.
     pub status: StatusCode,
-    /// Seconds after which the node asks to be tried again, where it does.
+    /// The `Retry-After` header, in seconds.
     pub retry_after_s: Option<u64>,
     /// The body.
     pub body: Bytes,
@@ -49,23 +49,19 @@ pub(crate) struct Connection {
     host: String,
 }
 
-/// Speaks HTTP over a stream.
+/// Performs the HTTP handshake and spawns the connection's task.
 async fn begin<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     stream: S,
 ) -> Result<SendRequest<Full<Bytes>>, ConnectionError> {
     let (sender, connection) = handshake(TokioIo::new(stream)).await?;
     tokio::spawn(async move {
-        // The error is seen by whoever waits for an answer.
+        // The pending request reports the error.
         let _ = connection.await;
     });
     Ok(sender)
 }
 
 impl Connection {
-    /// Connects.
-    ///
-    /// # Errors
-    /// The node cannot be reached.
     pub(crate) async fn open(address: SocketAddr) -> Result<Connection, ConnectionError> {
         let stream = TcpStream::connect(address).await?;
         stream.set_nodelay(true)?;
@@ -83,10 +79,7 @@ impl Connection {
         })
     }
 
-    /// Sends a request and reads the whole answer.
-    ///
-    /// # Errors
-    /// The connection broke or the answer took too long; the connection is of no use then.
+    /// Sends a request and reads the whole response. After an error, the connection must be discarded.
     pub(crate) async fn call(
         &mut self,
         method: Method,

@@ -1,5 +1,4 @@
-//! What `demo` and `bench` send traffic with: keep-alive HTTP connections, and clients that go on to the
-//! next node when one fails, with the same idempotency key, as a careful program would.
+//! The HTTP clients of the benchmark and the demo.
 
 mod client;
 mod connection;

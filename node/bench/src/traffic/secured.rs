@@ -1,5 +1,5 @@
-//! How clients of this process reach closed nodes: their token, and whom they trust. Set once, before the first connection,
-//! because one run measures one kind of cluster. Leaves to others: connections.
+//! Holds the token and TLS configuration for secured nodes. They are global, because one run uses one secrets
+//! directory.
 
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
@@ -12,44 +12,40 @@ use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
-/// The variable that names the file with the token, as for all commands.
+/// The environment variable with the path of the token file.
 const TOKEN_FILE: &str = "TROUPE_TOKEN_FILE";
 
 static SECURED: OnceLock<Secured> = OnceLock::new();
 
-/// How closed nodes are reached.
+/// The credentials for secured nodes.
 pub(crate) struct Secured {
-    /// What each request says of its client.
+    /// The `Authorization` header.
     pub bearer: HeaderValue,
-    /// Where nodes have certificates.
+    /// The TLS connector, if the nodes have certificates.
     pub tls: Option<TlsConnector>,
 }
 
-/// What `secure` has set.
+/// Returns the credentials, if `secure` has been called.
 pub(super) fn secured() -> Option<&'static Secured> {
     SECURED.get()
 }
 
-/// Reaches nodes with this folder of secrets from now on.
-///
-/// # Errors
-/// There is no token, or the certificates cannot be read.
+/// Loads the token, and the certificates of a secrets directory. Must be called before the first connection.
 pub(crate) fn secure(folder: &Path) -> anyhow::Result<()> {
-    let file = std::env::var(TOKEN_FILE).with_context(|| {
-        format!("{TOKEN_FILE} names no file with the token of an administrator")
-    })?;
+    let file = std::env::var(TOKEN_FILE)
+        .with_context(|| format!("set {TOKEN_FILE} to a file with an administrator's token"))?;
     let token = std::fs::read_to_string(&file).with_context(|| format!("cannot read `{file}`"))?;
     let tls = match folder.join("tls.crt").exists() {
         true => Some(connector(folder)?),
         false => None,
     };
     let bearer = HeaderValue::from_str(&format!("Bearer {}", token.trim()))?;
-    // Only the first call counts, and there is only one.
+    // This function is called only once.
     let _ = SECURED.set(Secured { bearer, tls });
     Ok(())
 }
 
-/// Trusts the authority of the folder, or the certificate itself where there is none.
+/// Creates a connector that trusts `ca.crt`, or `tls.crt` if there is no CA certificate.
 fn connector(folder: &Path) -> anyhow::Result<TlsConnector> {
     let authority = folder.join("ca.crt");
     let trusted = match authority.exists() {

@@ -1,15 +1,12 @@
-//! Durable adds to one of many counters: a message over HTTP that is answered once it is on a quorum's disks.
+//! The workload of durable adds: each HTTP request increments one of many counters and returns once it is committed.
 
 use bytes::Bytes;
 
 use super::tally::Tally;
 use super::{Operation, Script, Work};
-use crate::servers::Servers;
+use crate::servers::{COUNTER, Servers};
 
-/// The script of the counters.
-pub(crate) const COUNTER: Script = ("counter.js", include_str!("../workers/counter.js"));
-
-/// Adds to counters of one family.
+/// Adds to counters whose keys share a prefix.
 pub(crate) struct Adds {
     name: String,
     family: String,
@@ -17,7 +14,7 @@ pub(crate) struct Adds {
 }
 
 impl Adds {
-    /// Adds to so many counters, whose keys begin with the family's name.
+    /// Creates a workload over `counters` counters with the key prefix `family`.
     pub(crate) fn new(name: &str, family: &str, counters: u64) -> Adds {
         Adds {
             name: name.to_owned(),
@@ -30,13 +27,9 @@ impl Adds {
         format!("/v1/workers/Counter/instances/{}{counter}", self.family)
     }
 
-    /// A read of the counter that the add of that number would go to.
+    /// Returns a read of the counter that add `number` targets.
     pub(crate) fn read(&self, number: u64) -> Operation {
-        Operation {
-            method: hyper::Method::GET,
-            path: self.path(self.tally.place(number)),
-            body: Bytes::new(),
-        }
+        Operation::get(self.path(self.tally.place(number)))
     }
 }
 

@@ -1,5 +1,4 @@
-//! Many to one: each message goes to one of many senders, which pass it on to one worker that gathers. An
-//! operation is a message that has arrived there.
+//! The fan-in workload: many senders forward messages to one instance. An operation is a message that arrives there.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -13,12 +12,10 @@ use super::{Operation, Script, Work};
 use crate::servers::Servers;
 
 const GATHERER: &str = "/v1/workers/FanGatherer/instances/default";
-/// How long messages may take to arrive once the last was acknowledged.
+/// How long messages may take to arrive after the last one is acknowledged.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// How often the end is looked for.
 const LOOK_EVERY: Duration = Duration::from_millis(5);
 
-/// Messages through so many senders.
 pub(crate) struct FanIn {
     senders: u64,
     sure: AtomicU64,
@@ -26,7 +23,6 @@ pub(crate) struct FanIn {
 }
 
 impl FanIn {
-    /// Nothing sent yet.
     pub(crate) fn new(senders: u64) -> FanIn {
         FanIn {
             senders,
@@ -77,7 +73,7 @@ impl Work for FanIn {
             }
             ensure!(
                 Instant::now() < deadline,
-                "{there} of {sure} messages arrived in {PATIENCE:?}"
+                "only {there} of {sure} messages arrived within {PATIENCE:?}"
             );
             tokio::time::sleep(LOOK_EVERY).await;
         }
@@ -88,7 +84,7 @@ impl Work for FanIn {
         let (there, sure, unsure) = (gathered(servers).await?, of(&self.sure), of(&self.unsure));
         ensure!(
             (sure..=sure + unsure).contains(&there),
-            "{sure} messages were acknowledged, {unsure} may have been carried out, {there} arrived"
+            "{there} messages arrived, but {sure} were acknowledged and {unsure} more may have been applied"
         );
         Ok(format!("{there} messages arrived, once each"))
     }

@@ -1,5 +1,4 @@
-//! Of ten operations seven adds, two reads of a counter and a workflow: what a program that uses Troupe for
-//! more than one thing does.
+//! The mixed workload: 70% adds, 20% counter reads and 10% workflows.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -8,7 +7,7 @@ use bytes::Bytes;
 use super::adds::Adds;
 use super::workflow::{Steps, Workflows};
 use super::{Operation, Script, Work};
-use crate::servers::Servers;
+use crate::servers::{FIRST, Servers};
 
 enum Kind {
     Add,
@@ -16,19 +15,17 @@ enum Kind {
     Workflow,
 }
 
-/// The mixture.
 pub(crate) struct Mixed {
     adds: Adds,
     workflows: Workflows,
-    /// An add that was acknowledged, so that its counter can be read; none at first.
+    /// The number of an acknowledged add, whose counter is therefore readable, or `NONE`.
     added: AtomicU64,
 }
 
-/// Stands for no add.
 const NONE: u64 = u64::MAX;
 
 impl Mixed {
-    /// Over so many counters and workers for steps.
+    /// Creates a workload with `workers` counters and as many step instances.
     pub(crate) fn new(workers: u64) -> Mixed {
         Mixed {
             adds: Adds::new("", "mixed", workers),
@@ -59,7 +56,7 @@ impl Work for Mixed {
         match Mixed::kind(number) {
             Kind::Add => self.adds.operation(number),
             Kind::Read => match self.added.load(Ordering::Relaxed) {
-                NONE => Servers::read_first(),
+                NONE => Operation::get(FIRST.to_owned()),
                 added => self.adds.read(added),
             },
             Kind::Workflow => self.workflows.operation(number),

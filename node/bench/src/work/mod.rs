@@ -1,5 +1,4 @@
-//! Kinds of work, one file each: what it deploys, what one operation asks for, and how the end is read back.
-//! Comes before `drive`, which sends the operations, and `rounds`, which measures them.
+//! The workloads. Each defines its scripts, its operations and how to verify the results.
 
 pub(super) mod adds;
 pub(super) mod fan_in;
@@ -16,24 +15,25 @@ use std::time::Duration;
 use bytes::Bytes;
 use hyper::Method;
 
-use super::servers::Servers;
+use super::servers::{Script, Servers};
 
-/// A script: its file's name and its text.
-pub(super) type Script = (&'static str, &'static str);
-
-/// One operation as a request.
+/// The HTTP request of one operation.
 #[derive(Clone, Debug)]
 pub(super) struct Operation {
-    /// The method of the request.
     pub method: Method,
-    /// The path of the request.
     pub path: String,
-    /// The body of the request.
     pub body: Bytes,
 }
 
 impl Operation {
-    /// A message or a start.
+    pub(super) fn get(path: String) -> Operation {
+        Operation {
+            method: Method::GET,
+            path,
+            body: Bytes::new(),
+        }
+    }
+
     pub(super) fn post(path: String, body: impl Into<Bytes>) -> Operation {
         Operation {
             method: Method::POST,
@@ -43,36 +43,33 @@ impl Operation {
     }
 }
 
-/// Work of which each operation is one request.
+/// A workload in which each operation is one request.
 pub(super) trait Work: Send + Sync + 'static {
-    /// What the table calls one operation.
+    /// Returns the operation's name in the results.
     fn name(&self) -> String;
 
-    /// The scripts that it needs.
+    /// Returns the scripts to deploy.
     fn scripts(&self) -> Vec<Script>;
 
-    /// The operation of a number; no number comes twice.
+    /// Returns the request for operation `number`. Numbers are never reused.
     fn operation(&self, number: u64) -> Operation;
 
-    /// It was done, with this answer. Says what is wrong with the answer, where something is.
+    /// Records a completed operation. Returns an error if the response is wrong.
     fn done(&self, number: u64, answer: &Bytes) -> Result<(), String>;
 
-    /// It may have been done or not.
+    /// Records an operation that may or may not have been applied.
     fn unknown(&self, number: u64);
 
-    /// What of an operation's time is meant, and no wait.
+    /// Returns the intended part of an operation's duration, which does not count as latency.
     fn meant(&self) -> Duration {
         Duration::ZERO
     }
 
-    /// Waits until all that was done has had its effect; part of what is measured.
+    /// Waits until all completed operations have taken effect. This time is part of the measurement.
     fn settle(&self, _servers: &Servers) -> impl Future<Output = anyhow::Result<()>> + Send {
         async { Ok(()) }
     }
 
-    /// Reads back what was done. Returns what was found, for people.
-    ///
-    /// # Errors
-    /// Something was lost or done twice; the error says what.
+    /// Verifies that no operation was lost or applied twice, and returns a summary.
     fn check(&self, servers: &Servers) -> impl Future<Output = anyhow::Result<String>> + Send;
 }

@@ -1,6 +1,7 @@
-//! Hops around a ring of workers: tokens, each passed on from worker to worker, across shards, or inside one
-//! where there is only one. An operation is one hop: a message that was sent by a turn, delivered, and made
-//! the next turn. No client waits for one, so that a hop has no wait of its own.
+//! The ring workload: instances pass tokens to their successors.
+//!
+//! An operation is one hop, from the turn that sends a token to the turn that receives it. No client waits for a hop,
+//! so there is no latency to report.
 
 use std::time::{Duration, Instant};
 
@@ -15,31 +16,26 @@ use crate::progress;
 use crate::report::{Row, median};
 use crate::servers::Servers;
 
-/// Hops of each token in the round that finds out how many a measured round makes.
+/// The hops per token in the trial round, which sizes the measured rounds.
 const TRIAL_HOPS: u64 = 200;
-/// How long a round may take.
+/// The timeout of a round.
 const DEADLINE: Duration = Duration::from_secs(120);
-/// How often the end is looked for.
 const LOOK_EVERY: Duration = Duration::from_millis(5);
-/// Requests at a time, where many workers are started or read.
+/// The number of concurrent requests when starting or reading instances.
 const AT_A_TIME: usize = 16;
 
-/// A ring.
 pub(crate) struct Ring<'a> {
     servers: &'a Servers,
     workers: u64,
     tokens: u32,
-    /// Tokens that have arrived, of all rounds.
+    /// The tokens that have finished, over all rounds.
     arrived: u64,
-    /// Hops that were made, of all rounds.
+    /// The hops made, over all rounds.
     hops: u64,
 }
 
 impl<'a> Ring<'a> {
-    /// Starts the workers.
-    ///
-    /// # Errors
-    /// They are refused.
+    /// Deploys the script and starts the instances.
     pub(crate) async fn start(
         servers: &'a Servers,
         workers: u64,
@@ -62,10 +58,7 @@ impl<'a> Ring<'a> {
         })
     }
 
-    /// The median of so many rounds of about so many seconds; then the hops are counted.
-    ///
-    /// # Errors
-    /// A token is lost, or hops are.
+    /// Returns the median of `rounds` rounds of about `seconds` each, after verifying the number of hops.
     pub(crate) async fn measure(&mut self, seconds: u64, rounds: u32) -> anyhow::Result<Row> {
         let trial = self.round(TRIAL_HOPS).await?;
         let for_token = trial.per_second / f64::from(self.tokens) * seconds as f64;
@@ -90,7 +83,7 @@ impl<'a> Ring<'a> {
             let reply = client.post(&path, None, &token).await?;
             ensure!(
                 reply.status.is_success(),
-                "a token was refused: {}",
+                "a token was rejected: {}",
                 reply.status
             );
         }
@@ -124,14 +117,14 @@ impl<'a> Ring<'a> {
             }
             ensure!(
                 Instant::now() < deadline,
-                "{arrived} of {} tokens arrived in time",
+                "only {arrived} of {} tokens finished in time",
                 self.arrived
             );
             tokio::time::sleep(LOOK_EVERY).await;
         }
     }
 
-    /// Each worker counts its turns: one for its start, one for each token that it was given.
+    /// Verifies the total number of turns: one per instance for its start, and one per token received.
     async fn check(&self) -> anyhow::Result<()> {
         let reads = (0..self.workers).map(|number| async move {
             let path = format!("/v1/workers/Ring/instances/{number}");
@@ -143,11 +136,11 @@ impl<'a> Ring<'a> {
             .try_collect()
             .await?;
         let turns = steps.iter().sum::<u64>();
-        // A token with no hops left is given once more, to the one that puts it out.
+        // A token with no hops left causes one more turn, which reports it as finished.
         let wanted = self.workers + self.hops + self.arrived;
         ensure!(
             turns == wanted,
-            "{} tokens made {} hops, which are {wanted} turns of {} workers; there were {turns}",
+            "{} tokens and {} hops should cause {wanted} turns in {} instances, but there were {turns}",
             self.arrived,
             self.hops,
             self.workers
@@ -173,7 +166,7 @@ async fn start_worker(servers: &Servers, number: u64, workers: u64) -> anyhow::R
         .await?;
     ensure!(
         reply.status.is_success(),
-        "a worker of the ring was not started: {}",
+        "cannot start an instance of the ring: {}",
         String::from_utf8_lossy(&reply.body)
     );
     Ok(())

@@ -1,5 +1,7 @@
-//! Adds to workers that take a new program while they run. At the end all workers are read: each has to hold what was
-//! acknowledged, and the new program has to have counted the adds that came after the move.
+//! The migration workload: adds to instances that migrate while they run.
+//!
+//! At the end, each instance's total must match its acknowledged adds, and the new program must have counted the adds
+//! after the migration.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
@@ -11,30 +13,28 @@ use super::tally::Tally;
 use super::{Operation, Script, Work};
 use crate::servers::Servers;
 
-/// The program that the workers take; it has the file name of the one that they begin with.
+/// The script to migrate to. It has the same file name as the original.
 pub(crate) const NEXT: Script = ("saver.js", include_str!("../workers/saver_next.js"));
-/// Workers that are read at a time.
+/// The number of instances per query page.
 const PAGE: usize = 1_000;
 
-/// Adds to so many workers.
 pub(crate) struct Savers {
     tally: Tally,
     is_moved: AtomicBool,
     acknowledged_since: AtomicU64,
 }
 
-/// What all workers hold.
+/// The states of all instances.
 struct Held {
     totals: Vec<u64>,
     workers: u64,
-    /// Workers that have the old program.
+    /// The number of instances still on the old program.
     stayed: u64,
-    /// Adds that the new program counted.
+    /// The number of adds that the new program counted.
     counted: u64,
 }
 
 impl Savers {
-    /// No worker is there yet.
     pub(crate) fn new(workers: u64) -> Savers {
         Savers {
             tally: Tally::new(workers),
@@ -43,7 +43,7 @@ impl Savers {
         }
     }
 
-    /// All workers have the new program, and no add is under way.
+    /// Marks the migration as complete. No add may be in flight.
     pub(crate) fn moved(&self) {
         self.is_moved.store(true, Ordering::Relaxed);
     }
@@ -60,11 +60,11 @@ impl Savers {
         let since = self.acknowledged_since.load(Ordering::Relaxed);
         ensure!(
             since > 0 && held.counted >= since,
-            "{since} adds were acknowledged after the move, and the new program counted {}",
+            "{since} adds were acknowledged after the migration, but the new program counted {}",
             held.counted
         );
         Ok(format!(
-            "{} workers hold {}, what was acknowledged, and all have the new program",
+            "{} workers hold the acknowledged total of {}, and all have the new program",
             held.workers,
             held.totals.iter().sum::<u64>()
         ))
@@ -118,7 +118,7 @@ impl Held {
         let total = key
             .and_then(|key| key.parse().ok())
             .and_then(|place: usize| self.totals.get_mut(place));
-        let unknown = || format!("{} is no worker of this run", worker.instance);
+        let unknown = || format!("unexpected instance {}", worker.instance);
         *total.with_context(unknown)? = states.first().copied().unwrap_or(0);
         self.workers += 1;
         match states.get(1) {
@@ -133,7 +133,7 @@ fn path(worker: u64) -> String {
     format!("/v1/workers/Saver/instances/{worker}")
 }
 
-/// Reads all workers, page by page.
+/// Reads the states of all instances.
 async fn read(servers: &Servers, workers: usize) -> anyhow::Result<Held> {
     let mut held = Held::none(workers);
     let mut request = QueryRequest {
@@ -157,7 +157,7 @@ mod tests {
     use super::*;
     use api::JsonText;
 
-    /// Two workers after three adds, the last of them after the move.
+    /// Returns two instances after three adds, the last of them after the migration.
     fn savers() -> Savers {
         let savers = Savers::new(2);
         let done = |number| savers.done(number, &Bytes::new()).unwrap();

@@ -1,5 +1,4 @@
-//! What the load generator knows of counters: how much each must hold, and how much it may hold besides,
-//! because requests failed of which nobody knows whether they were carried out.
+//! Tracks the expected value of each counter. It is a range, because a failed request may still have been applied.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -10,19 +9,18 @@ use futures::{StreamExt, TryStreamExt, stream};
 use crate::servers::Servers;
 use crate::traffic::Client;
 
-/// Reads at a time.
+/// The number of concurrent readers.
 const READERS: usize = 16;
-/// Counters that are read at most: where there are more, every second, third, … of those that were used.
+/// The maximum number of counters to verify. Above it, they are sampled evenly.
 const READ_MAX: usize = 100_000;
 
-/// What should be in a number of counters.
+/// The acknowledged and uncertain adds of each counter.
 pub(crate) struct Tally {
     sure: Vec<AtomicU64>,
     unsure: Vec<AtomicU64>,
 }
 
 impl Tally {
-    /// Nothing yet.
     pub(crate) fn new(counters: u64) -> Tally {
         let zeros = || (0..counters).map(|_| AtomicU64::new(0)).collect();
         Tally {
@@ -31,48 +29,45 @@ impl Tally {
         }
     }
 
-    /// How many counters there are.
+    /// Returns the number of counters.
     pub(crate) fn len(&self) -> usize {
         self.sure.len()
     }
 
-    /// The counter of an operation. Operations go through all counters in an order that is not theirs.
+    /// Returns the counter that an operation targets. Operations visit all counters in a scattered order.
     pub(crate) fn place(&self, operation: u64) -> u64 {
-        // A prime: it shares no factor with any count of counters that is not a multiple of it.
+        // Multiplying by a prime is a permutation, unless the number of counters is a multiple of it.
         operation.wrapping_mul(7919) % self.sure.len() as u64
     }
 
-    /// A counter got one more.
+    /// Records an acknowledged add.
     pub(crate) fn add(&self, counter: u64) {
         self.sure[counter as usize].fetch_add(1, Ordering::Relaxed);
     }
 
-    /// A counter may have got one more.
+    /// Records an add that may have been applied.
     pub(crate) fn may_add(&self, counter: u64) {
         self.unsure[counter as usize].fetch_add(1, Ordering::Relaxed);
     }
 
-    /// What is wrong with a counter that holds so much.
+    /// Checks that a counter's value is within its expected range.
     pub(crate) fn judge(&self, counter: u64, holds: u64) -> Result<(), String> {
         let of = |counts: &[AtomicU64]| counts[counter as usize].load(Ordering::Relaxed);
         let (sure, unsure) = (of(&self.sure), of(&self.unsure));
         if holds < sure {
             return Err(format!(
-                "{sure} were acknowledged and it holds {holds}: lost"
+                "the value is {holds} after {sure} acknowledged adds: some were lost"
             ));
         }
         if holds > sure + unsure {
             return Err(format!(
-                "{sure} were acknowledged, {unsure} may have been carried out, and it holds {holds}: done twice"
+                "the value is {holds} after {sure} acknowledged and {unsure} uncertain adds: some were applied twice"
             ));
         }
         Ok(())
     }
 
-    /// Reads the counters that something was added to, and compares. `path` makes the address of one.
-    ///
-    /// # Errors
-    /// A counter holds too little or too much, or cannot be read.
+    /// Reads and verifies the counters that were added to. `path` returns a counter's URL path.
     pub(crate) async fn check(
         &self,
         servers: &Servers,
@@ -97,15 +92,12 @@ impl Tally {
             format!(" of {}", used.len())
         };
         Ok(format!(
-            "{}{of} counters hold {sum}, what was acknowledged",
+            "{}{of} counters hold the acknowledged total of {sum}",
             read.len()
         ))
     }
 
-    /// Compares what counters hold. `path` makes the address of one.
-    ///
-    /// # Errors
-    /// One holds too little or too much.
+    /// Verifies pairs of counter and value.
     pub(crate) fn compare(
         &self,
         read: &[(u64, u64)],
@@ -117,7 +109,7 @@ impl Tally {
         let wrong: Vec<_> = judged.collect();
         if let Some((counter, what)) = wrong.first() {
             bail!(
-                "{} of {} counters are wrong, the first: {}: {what}",
+                "{} of {} counters are wrong; the first is {}: {what}",
                 wrong.len(),
                 read.len(),
                 path(**counter)
@@ -126,7 +118,7 @@ impl Tally {
         Ok(())
     }
 
-    /// Counters that something was added to.
+    /// Returns the counters that have acknowledged adds.
     fn used(&self) -> Vec<u64> {
         let all = 0..self.sure.len() as u64;
         all.filter(|counter| self.judge(*counter, 0).is_err())
@@ -134,7 +126,7 @@ impl Tally {
     }
 }
 
-/// Reads counters one after the other, over one connection.
+/// Reads counters sequentially over one connection.
 async fn read_each(
     mut client: Client,
     counters: Vec<(u64, String)>,
@@ -147,7 +139,7 @@ async fn read_each(
     Ok(read)
 }
 
-/// The first state of an instance, where it is a count.
+/// Returns an instance's first state as an integer, or 0 if it is not a number.
 pub(crate) fn number(view: &InstanceView) -> u64 {
     let first = view
         .state

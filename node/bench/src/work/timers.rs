@@ -1,6 +1,7 @@
-//! Timers that become due at a rate. A client starts a run that waits half a second and asks for its outcome;
-//! what it waited beyond that half second is how late the timer was, with everything on the way there and
-//! back. The run itself says how late it was by the time of its shard.
+//! The timer workload: each operation starts a run that waits half a second, and awaits its outcome.
+//!
+//! The client's latency beyond that delay includes the round trip. The run's result is the timer's lateness in shard
+//! time.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -13,23 +14,21 @@ use super::workflow::result;
 use super::{Operation, Script, Work};
 use crate::servers::Servers;
 
-/// What each timer waits.
+/// The delay of each timer.
 pub(crate) const DELAY: Duration = Duration::from_millis(500);
 
-/// Timers.
 pub(crate) struct Timers {
     late_ms: Mutex<Histogram<u64>>,
 }
 
 impl Timers {
-    /// None yet.
     pub(crate) fn new() -> Timers {
         Timers {
             late_ms: Mutex::new(Histogram::new(3).expect("three digits are allowed")),
         }
     }
 
-    /// How late timers were by the time of their shards, milliseconds: at 99 in 100, and the latest.
+    /// Returns the p99 and maximum lateness in shard time, in milliseconds.
     pub(crate) fn late_ms(&self) -> (u64, u64) {
         let late = self.late_ms.lock().unwrap_or_else(PoisonError::into_inner);
         (late.value_at_quantile(0.99), late.max())
@@ -57,12 +56,12 @@ impl Work for Timers {
         match result(answer) {
             Some(late) if late >= 0.0 => {
                 let mut all = self.late_ms.lock().unwrap_or_else(PoisonError::into_inner);
-                // The histogram grows as it must.
+                // Recording cannot fail, because the histogram resizes automatically.
                 let _ = all.record(late as u64);
                 Ok(())
             }
             _ => Err(format!(
-                "a timer should say how late it was; the answer was {}",
+                "expected a timer's lateness as the result, got {}",
                 String::from_utf8_lossy(answer)
             )),
         }
@@ -78,7 +77,7 @@ impl Work for Timers {
         let (p99, max) = self.late_ms();
         let late = self.late_ms.lock().unwrap_or_else(PoisonError::into_inner);
         Ok(format!(
-            "{} timers fired, none early; by the time of their shards 99 in 100 at most {p99} ms late, the latest {max} ms",
+            "{} timers fired, none early; lateness in shard time: p99 {p99} ms, maximum {max} ms",
             late.len()
         ))
     }

@@ -1,6 +1,4 @@
-//! A workflow of five durable steps, each a message to another worker and its answer, until the client has
-//! the result. The result has to be the sum of what the steps added. The workers are together with the
-//! workflow, as those of one customer would be, or anywhere.
+//! The workflow workload: five durable steps, each a call to another instance. The result must be the sum of the steps.
 
 use api::Accepted;
 use bytes::Bytes;
@@ -10,19 +8,17 @@ use super::tally::Tally;
 use super::{Operation, Script, Work};
 use crate::servers::Servers;
 
-/// Steps of one workflow.
 const STEPS: u64 = 5;
 
-/// Where the workers are that do the steps of a workflow.
+/// The placement of the instances that perform a workflow's steps.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Steps {
-    /// All are done by one, in the shard of the workflow.
+    /// One instance in the workflow's shard performs all steps.
     Together,
-    /// Each is done by another, in any shard.
+    /// A different instance, in any shard, performs each step.
     Apart,
 }
 
-/// Workflows whose steps are done by so many workers.
 pub(crate) struct Workflows {
     family: &'static str,
     steps: Steps,
@@ -30,7 +26,7 @@ pub(crate) struct Workflows {
 }
 
 impl Workflows {
-    /// None yet. The keys of those who do steps begin with the family's name.
+    /// Creates a workload with `workers` step instances whose keys start with `family`.
     pub(crate) fn new(family: &'static str, steps: Steps, workers: u64) -> Workflows {
         Workflows {
             family,
@@ -39,7 +35,7 @@ impl Workflows {
         }
     }
 
-    /// Who does the steps of a workflow.
+    /// Returns the index of the instance that performs each step of a workflow.
     fn places(&self, number: u64) -> impl Iterator<Item = u64> + '_ {
         (0..STEPS).map(move |step| match self.steps {
             Steps::Together => self.done.place(number),
@@ -47,7 +43,7 @@ impl Workflows {
         })
     }
 
-    /// The key of a workflow that is to be where the worker of that place is.
+    /// Returns a key that puts the workflow in its step instance's shard, if they are colocated.
     fn key(&self, number: u64) -> Option<String> {
         let place = self.done.place(number);
         (self.steps == Steps::Together).then(|| format!("{{{}{place}}}/{number}", self.family))
@@ -89,7 +85,7 @@ impl Work for Workflows {
             return Ok(());
         }
         Err(format!(
-            "a workflow should result in {wanted}; the answer was {}",
+            "expected the workflow result {wanted}, got {}",
             String::from_utf8_lossy(answer)
         ))
     }
@@ -107,7 +103,7 @@ impl Work for Workflows {
     }
 }
 
-/// What the run of an answer resulted in, where that is a number.
+/// Extracts the run's result from a response, if it is a number.
 pub(super) fn result(answer: &Bytes) -> Option<f64> {
     let accepted: Accepted = serde_json::from_slice(answer).ok()?;
     accepted.outcome?.result?.read().ok()

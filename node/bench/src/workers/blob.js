@@ -1,4 +1,4 @@
-// Keeps the last large text that it was sent.
+// Stores the last large string that it received.
 export const Blob = act(() =>
   withState(() => "", kept =>
     whileLoop(() =>

@@ -1,4 +1,4 @@
-// A worker of a ring: passes a token on to the next until it has made all its hops.
+// A member of the ring. Forwards a token to its successor until the token has no hops left.
 export const Ring = act((self, { config }) =>
   whileLoop(() =>
     waitFor(m => m.type === "TOKEN", token =>

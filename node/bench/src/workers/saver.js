@@ -1,4 +1,4 @@
-// One of many that hold a state and wait. `saver_next.js` is the program that it takes while it runs.
+// A counter that the benchmark migrates to `saver_next.js` while it runs.
 export const Saver = act(() =>
   withState(() => 0, total =>
     whileLoop(() =>

@@ -1,4 +1,4 @@
-// The same worker, which from now on also counts its adds: only this program has that state.
+// The next version of `saver.js`. Its extra state counts the adds since the migration.
 export const Saver = act(() =>
   withState(() => 0, total =>
     withState(() => 0, counted =>

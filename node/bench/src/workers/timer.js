@@ -1,4 +1,4 @@
-// Waits as long as it is told to, and results in how late that was by the time of its shard, in milliseconds.
+// Waits for the given delay, and completes with its lateness in milliseconds of shard time.
 export const Timer = act((self, { complete }) =>
   waitFor(() => true, start =>
     withState(() => now(), began =>

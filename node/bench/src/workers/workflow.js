@@ -1,5 +1,5 @@
-// A workflow of five durable steps: each asks another worker and waits for its answer. The first message says
-// whom: { steps: [address, address, …] }.
+// A workflow of five durable steps, each a call to another instance. The first message lists their addresses:
+// { steps: [address, address, …] }.
 const step = (start, place, before, next) =>
   call(
     readState(start, s => s.steps[place]),
@@ -23,7 +23,7 @@ export const Workflow = act((self, { complete }) =>
   ),
 );
 
-// Does steps, and counts them.
+// Performs steps and counts them.
 export const WorkflowStep = act(() =>
   withState(() => 0, steps =>
     whileLoop(() =>

@@ -1,10 +1,10 @@
-//! The open calls of an instance, as `troupe get` prints them.
+//! Prints the pending service calls of an instance for `troupe get`.
 
 use api::CallView;
 
 use crate::{calendar, output};
 
-/// Prints the open calls, those with the most failed attempts first.
+/// Prints the pending calls, those with the most failed attempts first.
 pub(in crate::commands) fn print(calls: &[CallView]) {
     const SHOWN_MAX: usize = 20;
     let mut sorted: Vec<&CallView> = calls.iter().collect();

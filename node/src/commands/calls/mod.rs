@@ -1,4 +1,4 @@
-//! `troupe calls`: retries, answers or fails an open call of a service.
+//! `troupe calls`: retries, answers or fails a pending service call.
 
 pub(super) mod listing;
 
@@ -9,10 +9,6 @@ use crate::arguments::{CallsCommand, Output};
 use crate::client::{Client, instance_path, segment};
 use crate::output;
 
-/// Carries out the order.
-///
-/// # Errors
-/// There is no such instance or call, the call is ambiguous, or the cluster cannot be reached.
 pub(super) fn run(command: &CallsCommand) -> anyhow::Result<()> {
     let (CallsCommand::Retry(which)
     | CallsCommand::Answer { which, .. }
@@ -51,9 +47,10 @@ fn only_call(client: &Client, instance: &str) -> anyhow::Result<String> {
     let view: InstanceView = client.get(&instance_path(instance))?;
     match view.calls.as_slice() {
         [call] => Ok(call.id.clone()),
-        [] => bail!("{instance} has no open call of a service"),
+        [] => bail!("{instance} has no pending service call"),
         calls => bail!(
-            "{instance} has {} open calls\nhint: choose one with `--call ID`; `troupe get {instance}` shows the ids",
+            "{instance} has {} pending calls\nhint: choose one with `--call ID`; `troupe get {instance}` shows \
+             the ids",
             calls.len()
         ),
     }

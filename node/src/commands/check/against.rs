@@ -1,7 +1,7 @@
-//! `troupe check --against`: where running instances of an earlier version of a script would go on in this one.
+//! `troupe check --against`: reports, for each wait in an earlier script, whether instances could migrate to the new
+//! one.
 //!
-//! Before it: the programs that were checked. After it: people and CI, before anything is deployed. Leaves to others:
-//! which instances there are (`deploy --dry-run`).
+//! It needs no cluster. `deploy --dry-run` reports on actual instances.
 
 use std::path::{Path, PathBuf};
 
@@ -10,29 +10,26 @@ use vm::migration::{Accepted, Plan, Stays, text_of};
 use vm::{BuildLimits, Program};
 
 use super::super::remedies::remedies;
-use super::super::sources::Folder;
 use crate::output;
+use crate::sources::Folder;
 
-/// What becomes of the instances of a worker that wait at one line.
+/// The migration outcome for instances that wait at one line.
 pub(super) struct Wait {
     worker: String,
     at: String,
-    /// The text of that line.
+    /// The source text of that line.
     text: String,
     to: Result<String, Why>,
 }
 
-/// Why they keep the old program, and what the author can do.
+/// The reason why instances cannot migrate, and how to fix it.
 struct Why {
     text: String,
     accept: Option<&'static str>,
     remedy: Option<String>,
 }
 
-/// Compares all workers of an earlier script with those of the same name.
-///
-/// # Errors
-/// The earlier script cannot be read, or does not compile.
+/// Compares each worker of the script `old` with the worker of the same name in `programs`.
 pub(super) fn waits(old: &Path, programs: &[Program]) -> anyhow::Result<Vec<Wait>> {
     let (folder, entries) = Folder::of(&[PathBuf::from(old)])?;
     let mut waits = Vec::new();
@@ -40,7 +37,7 @@ pub(super) fn waits(old: &Path, programs: &[Program]) -> anyhow::Result<Vec<Wait
         let compiled = compiler::compile_files(entry, &folder, &BuildLimits::default());
         let old = compiled.map_err(|rejected| {
             super::print(&rejected);
-            anyhow::anyhow!("`{entry}` does not compile, so nothing can be compared with it")
+            anyhow::anyhow!("cannot compare against `{entry}` because it does not compile")
         })?;
         for worker in old.program.workers() {
             waits.extend(of_worker(&old.program, &worker.name, programs));
@@ -89,23 +86,22 @@ fn of_worker(old: &Program, worker: &str, programs: &[Program]) -> Vec<Wait> {
     }
 }
 
-/// A table, and what the author can do about those that stay.
+/// Prints the outcomes as a table, followed by remedies.
 pub(super) fn print(waits: &[Wait]) {
     let rows = waits.iter().map(|wait| {
         let then = match &wait.to {
-            Ok(to) => format!("go on at {to}"),
-            Err(why) => format!("keep the old one: {}", why.text),
+            Ok(to) => format!("continue at {to}"),
+            Err(why) => format!("cannot migrate: {}", why.text),
         };
         vec![wait.worker.clone(), wait.at.clone(), then]
     });
-    output::table(&["worker", "wait at", "then"], rows);
+    output::table(&["worker", "waiting at", "outcome"], rows);
     remedies(waits.iter().filter_map(|wait| {
         let remedy = wait.to.as_ref().err()?.remedy.as_deref()?;
         Some((wait.at.as_str(), wait.text.as_str(), remedy))
     }));
 }
 
-/// The same for programs.
 pub(super) fn to_json(waits: &[Wait]) -> Value {
     let waits = waits.iter().map(|wait| {
         let why = wait.to.as_ref().err();

@@ -1,7 +1,6 @@
-//! `check --fix`: applies fixes in memory until there is none left, then writes each changed file at once.
+//! `troupe check --fix`: applies fixes in memory until none is left, then writes the changed files.
 //!
-//! Guarantees: nothing is written before all is known; a file is replaced whole or stays; a pass after which a script
-//! has a syntax error that it did not have is taken back.
+//! Each file is replaced atomically. A pass that introduces a syntax error is reverted.
 
 use std::collections::BTreeMap;
 use std::io::Write as _;
@@ -14,16 +13,15 @@ use vm::Program;
 use super::report::Found;
 use super::{difference, look};
 use crate::arguments::{CheckArguments, Output};
-use crate::commands::sources::Folder;
 use crate::output;
+use crate::sources::Folder;
 
-/// More than the fixes of any script need: each pass applies at least one.
+/// An upper bound that no real script reaches, since each pass applies at least one fix.
 const PASSES_MAX: usize = 1000;
 
-/// The code of syntax errors.
 const SYNTAX: &str = "E0101";
 
-/// Files as they will be.
+/// The files on disk, overlaid with the fixes applied so far.
 struct Overlay<'f> {
     folder: &'f Folder,
     changed: BTreeMap<String, String>,
@@ -42,7 +40,7 @@ impl Files for Overlay<'_> {
     }
 }
 
-/// Fixes the scripts and what they import; gives what is left to say.
+/// Fixes the scripts and their imports. Returns the remaining diagnostics and the compiled programs.
 pub(super) fn run(
     folder: &Folder,
     entries: &[String],
@@ -69,7 +67,7 @@ pub(super) fn run(
             overlay.changed = before;
             let files: Vec<&str> = pass.iter().map(|changed| changed.path.as_str()).collect();
             eprintln!(
-                "the fixes of {} do not fit together and were left out: apply them by hand",
+                "the fixes for {} conflict and were skipped; apply them manually",
                 files.join(", ")
             );
             break;
@@ -84,7 +82,7 @@ pub(super) fn run(
     }
     if overlay.changed.is_empty() {
         let is_clean = found.errors() + found.lints() == 0;
-        let by_hand = "nothing here has a fix: change it by hand";
+        let by_hand = "no automatic fixes are available; edit the files manually";
         say(arguments, if is_clean { "nothing to fix" } else { by_hand });
     }
     for (path, text) in &overlay.changed {
@@ -94,7 +92,7 @@ pub(super) fn run(
     Ok((found, programs))
 }
 
-/// What the next pass changes. A file that several scripts import is changed for the first of them.
+/// Computes one pass of fixes. A file that several scripts import is fixed for the first of them only.
 fn fixes(found: &Found) -> Vec<Changed> {
     let mut pass: Vec<Changed> = Vec::new();
     for (sources, diagnostics) in found.groups() {
@@ -112,7 +110,7 @@ fn syntax_errors(found: &Found) -> usize {
     all.filter(|one| one.code.code == SYNTAX).count()
 }
 
-/// Writes a file, or shows what would be written.
+/// Writes a fixed file, or prints its diff for `--dry-run`.
 fn finish(
     folder: &Folder,
     path: &str,
@@ -145,13 +143,13 @@ fn finish(
 
 fn say(arguments: &CheckArguments, line: &str) {
     match arguments.output {
-        // What is for programs is alone on standard output.
+        // Standard output is reserved for the JSON.
         Output::Json => eprintln!("{line}"),
         Output::Table => output::line(line),
     }
 }
 
-/// Replaces a file at once: who reads it sees the text before or after.
+/// Replaces a file atomically, keeping its permissions.
 fn replace(path: &Path, text: &str) -> std::io::Result<()> {
     let path = std::fs::canonicalize(path)?;
     let folder = path.parent().unwrap_or(Path::new("."));

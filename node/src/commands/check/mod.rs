@@ -1,6 +1,4 @@
-//! `troupe check`: compiles scripts without deploying them; prints errors, lints, and with `--emit ops`
-//! the instructions. With `--fix` it changes the files first, as the diagnostics say; with `--against` it compares them
-//! with what they were.
+//! `troupe check`: compiles scripts without deploying them, and prints errors and lints.
 
 mod against;
 mod difference;
@@ -13,18 +11,14 @@ use compiler::{Files, Rejected};
 use server::schedules;
 use vm::{BuildLimits, Program};
 
-use super::sources::Folder;
 use crate::arguments::{CheckArguments, Emit, Output};
 use crate::output;
+use crate::sources::Folder;
 use report::Found;
 
-/// The exit code of scripts that do not compile.
+/// The exit code if a script does not compile.
 const REFUSED: u8 = 2;
 
-/// Checks the files: 0 where all compile, 2 where one does not.
-///
-/// # Errors
-/// A file cannot be read, or not be written with `--fix`.
 pub(super) fn run(arguments: &CheckArguments) -> anyhow::Result<ExitCode> {
     let (folder, entries) = Folder::of(&arguments.files)?;
     let (found, programs) = if arguments.fix {
@@ -79,7 +73,7 @@ pub(super) fn run(arguments: &CheckArguments) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Compiles each script, with all that is to be said of it.
+/// Compiles each script and collects its diagnostics.
 fn look(files: &dyn Files, entries: &[String]) -> (Found, Vec<Program>) {
     let (mut found, mut programs, mut modules) = (Found::default(), Vec::new(), Vec::new());
     for entry in entries {
@@ -92,7 +86,7 @@ fn look(files: &dyn Files, entries: &[String]) -> (Found, Vec<Program>) {
             Err(rejected) => found.add(&rejected.sources, rejected.diagnostics),
         }
     }
-    // Files without workers are what others import, where there are others.
+    // A file without workers is a module. It is an error only if no file defines a worker.
     if programs.is_empty() {
         for rejected in modules {
             found.add(&rejected.sources, rejected.diagnostics);
@@ -101,7 +95,7 @@ fn look(files: &dyn Files, entries: &[String]) -> (Found, Vec<Program>) {
     (found, programs)
 }
 
-/// Prints why scripts do not compile.
+/// Prints the diagnostics of a failed compilation.
 pub(super) fn print(rejected: &Rejected) {
     for diagnostic in rejected.rendered(output::colours()) {
         eprintln!("{diagnostic}\n");

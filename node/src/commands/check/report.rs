@@ -1,6 +1,6 @@
-//! What `check` found, for people and for programs.
+//! Collects the diagnostics of `troupe check` and prints them as text or JSON.
 //!
-//! Guarantees: a file that several scripts import is spoken of once.
+//! A diagnostic in a file that several scripts import is reported once.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use vm::{Diagnostic, Program, Severity, Sources};
 
 use crate::output;
 
-/// Diagnostics and lints, each with the files that it is in.
+/// Errors and lints, grouped by script.
 #[derive(Default)]
 pub(super) struct Found {
     groups: Vec<(Sources, Vec<Diagnostic>)>,
@@ -19,7 +19,7 @@ pub(super) struct Found {
 }
 
 impl Found {
-    /// Adds what was found in the files of one script.
+    /// Adds the diagnostics of one script, skipping duplicates.
     pub(super) fn add(&mut self, sources: &Sources, diagnostics: Vec<Diagnostic>) {
         let mut new = Vec::with_capacity(diagnostics.len());
         for diagnostic in diagnostics {
@@ -40,32 +40,28 @@ impl Found {
         groups.flat_map(|(sources, all)| all.iter().map(move |one| (sources, one)))
     }
 
-    /// How many of them stop a deploy.
     pub(super) fn errors(&self) -> usize {
         let is_error = |(_, one): &(&Sources, &Diagnostic)| one.severity == Severity::Error;
         self.all().filter(is_error).count()
     }
 
-    /// How many of them do not.
     pub(super) fn lints(&self) -> usize {
         self.all().count() - self.errors()
     }
 
-    /// Those of each script, with its files.
+    /// Returns the sources and diagnostics of each script.
     pub(super) fn groups(&self) -> impl Iterator<Item = (&Sources, &[Diagnostic])> {
         let groups = self.groups.iter();
         groups.map(|(sources, all)| (sources, all.as_slice()))
     }
 
-    /// Prints all of them with their lines.
     pub(super) fn print(&self) {
         for (sources, diagnostic) in self.all() {
             eprintln!("{}\n", diagnostic.render(sources, output::colours()));
         }
     }
 
-    /// All of them as one value, for editors and other programs. Lines and columns begin at 1, columns count
-    /// characters, offsets count bytes.
+    /// Returns the JSON report. Lines and columns start at 1; columns count characters and offsets count bytes.
     pub(super) fn to_json(&self, programs: &[Program]) -> Value {
         let diagnostics: Vec<Value> = self
             .all()
@@ -112,7 +108,7 @@ fn one(sources: &Sources, diagnostic: &Diagnostic) -> Value {
     value
 }
 
-/// A place with what is said of it.
+/// Returns the location of `span` as a JSON object, with `text` in the field `name`.
 fn place(sources: &Sources, span: Span, name: &str, text: &str) -> Value {
     let found = sources.around(span.start);
     let Some((source, base)) = found else {

@@ -1,6 +1,6 @@
-//! `troupe cluster drain` and `undrain`: a node hands its leads and replicas over, or takes work again. The
-//! cluster does the moves, one bounded step at a time; the command shows them until the node holds nothing
-//! more, and may be interrupted: the moves go on.
+//! `troupe cluster drain` and `undrain`.
+//!
+//! The cluster performs the moves and the command only shows their progress, so it can be interrupted safely.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -13,13 +13,9 @@ use crate::arguments::{DrainArguments, NodeNameArguments, Output};
 use crate::client::{Client, segment};
 use crate::output;
 
-/// How often it is looked.
 const LOOK: Duration = Duration::from_millis(250);
 
-/// Lets a node hand its work over, and waits for that.
-///
-/// # Errors
-/// There is none of that name, or the cluster cannot be reached.
+/// Starts draining a node and, unless `--no-wait` is set, waits until it is empty.
 pub(super) fn run(arguments: &DrainArguments) -> anyhow::Result<()> {
     let client = Client::new(&arguments.node.client);
     let path = format!("/cluster/nodes/{}/drain", segment(&arguments.node.node));
@@ -30,7 +26,10 @@ pub(super) fn run(arguments: &DrainArguments) -> anyhow::Result<()> {
         let bar = progress(first);
         while let Some(node) = find(&view, name).filter(|node| !is_drained(&view, node)) {
             bar.set_position(first.saturating_sub(work(node)));
-            bar.set_message(format!("{} leads, {} replicas", node.leads, node.replicas));
+            bar.set_message(format!(
+                "{} leaders, {} replicas",
+                node.leads, node.replicas
+            ));
             std::thread::sleep(LOOK);
             view = client.get("/cluster")?;
         }
@@ -43,10 +42,6 @@ pub(super) fn run(arguments: &DrainArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Lets a node take work again.
-///
-/// # Errors
-/// As for [`run`].
 pub(super) fn undo(arguments: &NodeNameArguments) -> anyhow::Result<()> {
     let client = Client::new(&arguments.client);
     let path = format!("/cluster/nodes/{}/undrain", segment(&arguments.node));
@@ -54,13 +49,16 @@ pub(super) fn undo(arguments: &NodeNameArguments) -> anyhow::Result<()> {
     if arguments.client.output == Output::Json {
         return output::json(&view);
     }
-    output::line(&format!("{} takes work again", arguments.node));
+    output::line(&format!(
+        "{} accepts leaders and replicas again",
+        arguments.node
+    ));
     Ok(())
 }
 
-/// A bar for a number of things that are handed over.
+/// Creates a progress bar for `length` moves.
 pub(super) fn progress(length: u64) -> ProgressBar {
-    let style = ProgressStyle::with_template("{bar:30} {pos}/{len} moved; left: {msg}")
+    let style = ProgressStyle::with_template("{bar:30} {pos}/{len} moved; remaining: {msg}")
         .expect("the template is valid");
     let bar = ProgressBar::with_draw_target(Some(length), ProgressDrawTarget::stderr());
     bar.set_style(style);
@@ -71,12 +69,12 @@ fn work(node: &NodeView) -> u64 {
     u64::from(node.leads) + u64::from(node.replicas)
 }
 
-/// Whether nothing more can be handed over: everything was, or nobody is there to take it.
+/// Returns whether draining is over, because the node is empty or no other node is live.
 fn is_drained(view: &ClusterView, node: &NodeView) -> bool {
     (node.leads == 0 && node.replicas == 0) || others(view, node) == 0
 }
 
-/// Nodes that can take work.
+/// Counts the other live nodes.
 fn others(view: &ClusterView, node: &NodeView) -> usize {
     let others = view.nodes.iter();
     let live = others.filter(|other| other.id != node.id && other.state == "live");
@@ -85,25 +83,23 @@ fn others(view: &ClusterView, node: &NodeView) -> usize {
 
 fn outcome(view: &ClusterView, name: &str, asked_only: bool) -> String {
     let Some(node) = find(view, name) else {
-        return format!("{name} is no member any more");
+        return format!("{name} is no longer a member");
     };
     if !is_drained(view, node) && asked_only {
         return format!(
-            "{name} gives up the leadership of {} shards and {} replicas; `troupe cluster status` shows how far it is",
+            "{name} is draining: {} leaders and {} replicas remain; `troupe cluster status` shows the progress",
             node.leads, node.replicas
         );
     }
     let left = others(view, node);
     if left == 0 {
-        return format!("{name} keeps what it holds: no other node is live to take it");
+        return format!("{name} cannot be drained: no other node is live");
     }
-    let mut said =
-        format!("{name} holds nothing: stop it, and `troupe cluster remove {name}` forgets it");
+    let mut said = format!("{name} is drained; stop it, then run `troupe cluster remove {name}`");
     if left < view.replicas as usize {
         let _ = write!(
             said,
-            "\nshards have {left} of {} replicas until another node joins, or `troupe cluster \
-             undrain {name}`",
+            "\nshards have {left} of {} replicas until another node joins or you run `troupe cluster undrain {name}`",
             view.replicas
         );
     }
@@ -148,8 +144,8 @@ mod tests {
     fn what_was_handed_over_and_what_is_missing_then_is_told() {
         let said = |view: &ClusterView| outcome(view, "node-1", true);
         assert!(!said(&view(3, 0, 0)).contains("until another node joins"));
-        assert!(said(&view(3, 0, 5)).contains("gives up"));
-        assert!(said(&view(2, 1, 5)).contains("gives up"));
+        assert!(said(&view(3, 0, 5)).contains("is draining"));
+        assert!(said(&view(2, 1, 5)).contains("is draining"));
         assert!(said(&view(2, 0, 0)).contains("2 of 3 replicas"));
         assert!(said(&view(0, 4, 4)).contains("no other node"));
     }

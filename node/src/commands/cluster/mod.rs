@@ -1,4 +1,4 @@
-//! `troupe cluster …`: what an operator asks of a cluster, one file for each command.
+//! The subcommands of `troupe cluster`.
 
 mod drain;
 mod names;
@@ -11,10 +11,6 @@ mod transfer;
 
 use crate::arguments::ClusterCommand;
 
-/// Carries out a cluster command.
-///
-/// # Errors
-/// The cluster cannot be reached, or refuses.
 pub(super) fn run(command: &ClusterCommand) -> anyhow::Result<()> {
     match command {
         ClusterCommand::Status { client } => status::run(client),

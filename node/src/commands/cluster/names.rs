@@ -1,8 +1,8 @@
-//! How nodes are named to people, and found by what people say: by name, else by id.
+//! Converts between node ids and the names that users type and read.
 
 use api::{ClusterView, NodeView};
 
-/// The name of a node, with its id where another has that name too; its id where it is no member.
+/// Returns a node's name, with its id if the name is ambiguous. Returns only the id for a non-member.
 pub(super) fn of(view: &ClusterView, id: u64) -> String {
     let Some(known) = view.nodes.iter().find(|node| node.id == id) else {
         return id.to_string();
@@ -14,18 +14,18 @@ pub(super) fn of(view: &ClusterView, id: u64) -> String {
     }
 }
 
-/// The node of that name or id.
+/// Finds a node by name, decimal id or hexadecimal id.
 pub(super) fn find<'a>(view: &'a ClusterView, name: &str) -> Option<&'a NodeView> {
     let mut nodes = view.nodes.iter();
     nodes.find(|node| node.name == name || node.id.to_string() == name || logged(node) == name)
 }
 
-/// The id of a node as logs and errors write it.
+/// Formats a node's id in hexadecimal, as in logs and errors.
 pub(super) fn logged(node: &NodeView) -> String {
     format!("{:016x}", node.id)
 }
 
-/// The names of several.
+/// Returns a comma-separated list of node names.
 pub(super) fn list(view: &ClusterView, ids: &[u64]) -> String {
     let names: Vec<String> = ids.iter().map(|id| of(view, *id)).collect();
     names.join(", ")

@@ -1,5 +1,6 @@
-//! `troupe cluster rebalance`: shows what is to move, asks for it, and shows how far it is. The cluster does
-//! the moves from what its log says, so the command may be interrupted.
+//! `troupe cluster rebalance`: requests a rebalance and shows its progress.
+//!
+//! The cluster performs the moves from its log, so the command can be interrupted safely.
 
 use std::time::Duration;
 
@@ -10,13 +11,8 @@ use crate::arguments::{Output, RebalanceArguments};
 use crate::client::Client;
 use crate::output;
 
-/// How often it is looked.
 const LOOK: Duration = Duration::from_millis(250);
 
-/// Asks for it, and waits until nothing is left of it.
-///
-/// # Errors
-/// The cluster cannot be reached.
 pub(super) fn run(arguments: &RebalanceArguments) -> anyhow::Result<()> {
     let client = Client::new(&arguments.client);
     let request = RebalanceRequest {
@@ -54,7 +50,7 @@ fn await_done(client: &Client, asked: &mut RebalanceView) -> anyhow::Result<()> 
     }
 }
 
-/// Shards that are not yet where the rebalance wants them.
+/// Counts the shards that the rebalance has yet to move.
 fn left(view: &ClusterView) -> u64 {
     let asked = view.shards.iter().filter_map(|shard| shard.asked.as_ref());
     asked.filter(|place| place.by == "rebalance").count() as u64
@@ -62,7 +58,7 @@ fn left(view: &ClusterView) -> u64 {
 
 fn show(asked: &RebalanceView) {
     if asked.changes.is_empty() {
-        output::line("leads and replicas are even by number and by load: nothing is to move");
+        output::line("leaders and replicas are already balanced by count and by load");
         return;
     }
     let view = &asked.cluster;
@@ -75,7 +71,7 @@ fn show(asked: &RebalanceView) {
             replicas(view, change),
         ]
     });
-    output::table(&["shard", "load", "lead", "replicas"], rows);
+    output::table(&["shard", "load", "leader", "replicas"], rows);
 }
 
 fn lead(view: &ClusterView, change: &PlaceView) -> String {

@@ -1,5 +1,5 @@
-//! `troupe cluster recover`: shards, or the system group, go on from one node after most of the others are gone
-//! for good. Without `--yes` it only says what would be lost.
+//! `troupe cluster recover`: recovers shards or the system group from one node after a quorum is permanently lost.
+//! Without `--yes`, it only reports what would be lost.
 
 use std::time::{Duration, Instant};
 
@@ -11,18 +11,12 @@ use crate::arguments::{Output, RecoverArguments};
 use crate::client::Client;
 use crate::output;
 
-/// How often it is looked.
 const LOOK: Duration = Duration::from_millis(100);
-/// How long a shard may take to be led again.
+/// How long to wait for a recovered shard to elect a leader.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// What is said where nothing was done.
-const NOTHING_DONE: &str = "nothing was changed\nhint: add --yes to go on from there; what the other \
-                            nodes hold beyond it is lost then";
+const NOTHING_DONE: &str = "nothing was changed\nhint: add --yes to recover; data that only the other nodes have \
+                         will be lost";
 
-/// Shows what would be lost; goes on where it is confirmed.
-///
-/// # Errors
-/// It has a quorum, the node cannot be gone on from, it was not confirmed, or the cluster cannot be reached.
 pub(super) fn run(arguments: &RecoverArguments) -> anyhow::Result<()> {
     let client = Client::new(&arguments.client);
     match arguments.system {
@@ -46,15 +40,15 @@ fn system(client: &Client, arguments: &RecoverArguments) -> anyhow::Result<()> {
     }
     if !arguments.yes {
         output::line(&format!(
-            "{} would go on alone as the system group; members, programs, names and places of shards that \
-             were changed last, while it was behind, are lost",
+            "{} would become the only member of the system group; any changes to members, programs, names and \
+             shard placement that it has not received would be lost",
             arguments.from
         ));
         bail!(NOTHING_DONE);
     }
     output::line(&format!(
-        "{} leads the system group; other nodes that are left join it. Next: `troupe cluster recover --all \
-         --from {}`, and `troupe cluster remove` for the nodes that are gone",
+        "{} now leads the system group, and other surviving nodes will join it. Next, run `troupe cluster recover \
+         --all --from {}`, then `troupe cluster remove` for each lost node",
         arguments.from, arguments.from
     ));
     Ok(())
@@ -86,7 +80,7 @@ fn shards(client: &Client, arguments: &RecoverArguments) -> anyhow::Result<()> {
     }
     if arguments.client.output == Output::Table && !all.is_empty() {
         output::line(&format!(
-            "{} shards go on from {}",
+            "recovered {} shards from {}",
             all.len(),
             arguments.from
         ));
@@ -94,7 +88,7 @@ fn shards(client: &Client, arguments: &RecoverArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The shards that nobody leads, or that have stopped, and that the node holds.
+/// Returns the shards with a replica on the `--from` node that have stopped or lost their quorum.
 fn lost(view: &ClusterView, arguments: &RecoverArguments) -> Vec<u32> {
     let from = names::find(view, &arguments.from).map_or(0, |node| node.id);
     let is_heard = |id: &&u64| {
@@ -114,9 +108,7 @@ fn lost(view: &ClusterView, arguments: &RecoverArguments) -> Vec<u32> {
 
 fn show(view: &ClusterView, all: &[RecoveryView]) {
     if all.is_empty() {
-        output::line(
-            "no shard that this node holds has lost its quorum: nothing is to be recovered",
-        );
+        output::line("nothing to recover: no shard on this node has lost its quorum");
         return;
     }
     let rows = all.iter().map(|one| {
@@ -128,25 +120,24 @@ fn show(view: &ClusterView, all: &[RecoveryView]) {
             others.join("; "),
         ]
     });
-    output::table(
-        &["shard", "entries here", "known committed", "others"],
-        rows,
-    );
+    output::table(&["shard", "log entries", "known committed", "others"], rows);
     output::line(
-        "\nEntries that are here are kept, also those that are not known to be committed. What the others took \
-         after their last report is not known.",
+        "\nAll entries in this node's log are kept, including those not known to be committed. Other replicas may \
+         have accepted more entries after their last report.",
     );
 }
 
-/// What is known of a replica that is left behind.
+/// Describes the last known progress of a replica that recovery abandons.
 fn told(view: &ClusterView, other: &ReplicaView) -> String {
     let name = names::of(view, other.node);
     match (other.applied, other.lost) {
-        (Some(applied), Some(0)) => format!("{name}: {applied} when last heard, all of them here"),
-        (Some(applied), Some(lost)) => {
-            format!("{name}: {applied} when last heard, {lost} of them NOT here")
+        (Some(applied), Some(0)) => {
+            format!("{name}: {applied} entries at last report, none missing here")
         }
-        _ => format!("{name}: never heard since this node started"),
+        (Some(applied), Some(lost)) => {
+            format!("{name}: {applied} entries at last report, {lost} MISSING here")
+        }
+        _ => format!("{name}: no report since this node started"),
     }
 }
 
@@ -162,7 +153,7 @@ fn await_led(client: &Client, one: &RecoveryView) -> anyhow::Result<()> {
         }
         if began.elapsed() > PATIENCE {
             bail!(
-                "shard {} is not led after {} s; `troupe cluster status` shows what it waits for",
+                "shard {} has no leader after {} s; see `troupe cluster status`",
                 one.shard,
                 PATIENCE.as_secs()
             );

@@ -1,5 +1,5 @@
-//! `troupe cluster remove`: forgets a node that is gone for good. A node that runs, or that the shard map still
-//! names, is refused.
+//! `troupe cluster remove`: removes a node from the cluster. The cluster rejects this if the node is running or still
+//! has replicas.
 
 use api::ClusterView;
 
@@ -7,10 +7,6 @@ use crate::arguments::{NodeNameArguments, Output};
 use crate::client::{Client, segment};
 use crate::output;
 
-/// Forgets the node.
-///
-/// # Errors
-/// It runs or holds replicas, there is none of that name, or the cluster cannot be reached.
 pub(super) fn run(arguments: &NodeNameArguments) -> anyhow::Result<()> {
     let client = Client::new(&arguments.client);
     let path = format!("/cluster/nodes/{}", segment(&arguments.node));
@@ -19,7 +15,7 @@ pub(super) fn run(arguments: &NodeNameArguments) -> anyhow::Result<()> {
         return output::json(&view);
     }
     output::line(&format!(
-        "removed {}; {} nodes are left",
+        "removed {}; {} nodes remain",
         arguments.node,
         view.nodes.len()
     ));

@@ -1,5 +1,4 @@
-//! `troupe cluster semantics`: which version of what scripts mean is in force and which each node supports; with
-//! `--raise` another one from now on.
+//! `troupe cluster semantics`: shows or raises the semantics version, and lists the versions that each node supports.
 
 use api::{ClusterView, NodeView, SemanticsRequest};
 
@@ -7,10 +6,6 @@ use crate::arguments::{Output, SemanticsArguments};
 use crate::client::Client;
 use crate::output;
 
-/// Shows it, or raises it first.
-///
-/// # Errors
-/// A node does not support the version, or the cluster cannot be reached.
 pub(super) fn run(arguments: &SemanticsArguments) -> anyhow::Result<()> {
     let client = Client::new(&arguments.client);
     let view: ClusterView = match arguments.raise {
@@ -20,7 +15,7 @@ pub(super) fn run(arguments: &SemanticsArguments) -> anyhow::Result<()> {
     if arguments.client.output == Output::Json {
         return output::json(&view);
     }
-    output::line(&format!("version {} is in force\n", view.semantics));
+    output::line(&format!("semantics version {} is active\n", view.semantics));
     let supported = |node: &NodeView| match node.semantics {
         [oldest, latest] if oldest == latest => latest.to_string(),
         [oldest, latest] => format!("{oldest} to {latest}"),
@@ -33,7 +28,7 @@ pub(super) fn run(arguments: &SemanticsArguments) -> anyhow::Result<()> {
     let common = view.nodes.iter().map(|node| node.semantics[1]).min();
     if let Some(common) = common.filter(|common| *common > view.semantics) {
         output::line(&format!(
-            "\nall support version {common}: `troupe cluster semantics --raise {common}` puts it in force"
+            "\nall nodes support version {common}; activate it with `troupe cluster semantics --raise {common}`"
         ));
     }
     Ok(())

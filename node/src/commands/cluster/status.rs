@@ -1,4 +1,4 @@
-//! `troupe cluster status`: nodes and shards, who leads and who holds what, and what moves.
+//! `troupe cluster status`: prints nodes, shard leaders, replicas and moves in progress.
 
 use api::{BehindView, ClusterView, NodeView, ShardView};
 
@@ -7,32 +7,28 @@ use crate::arguments::{ClientArguments, Output};
 use crate::client::Client;
 use crate::output;
 
-/// Prints the cluster.
-///
-/// # Errors
-/// The cluster cannot be reached.
 pub(super) fn run(client: &ClientArguments) -> anyhow::Result<()> {
     let view: ClusterView = Client::new(client).get("/cluster")?;
     if client.output == Output::Json {
         return output::json(&view);
     }
     output::line(&format!(
-        "cluster {} ({}), answered by node {}\n",
+        "cluster {} ({}), as seen by node {}\n",
         view.name, view.id, view.answered_by
     ));
     if view.off_bus {
         output::line(
-            "this node has no connection to the bus: it may hear none of the others, however well they are; it connects \
-             again by itself\n",
+            "this node is disconnected from the bus, so healthy nodes may appear silent; it reconnects \
+             automatically\n",
         );
     }
     if let Some(waits) = &view.waits {
         let what = match view.removed {
             true => waits.clone(),
-            false => format!("this node does not serve yet: {waits}"),
+            false => format!("this node is not ready: {waits}"),
         };
         output::line(&format!(
-            "{what}\nwhat follows is what its disk says, and what it heard since\n"
+            "{what}\nthe tables below are based on its local data and may be out of date\n"
         ));
     }
     let nodes = view.nodes.iter().map(|node| {
@@ -49,7 +45,15 @@ pub(super) fn run(client: &ClientArguments) -> anyhow::Result<()> {
         ]
     });
     let titles = [
-        "node", "id", "in logs", "state", "clock", "leads", "replicas", "load", "http",
+        "node",
+        "id",
+        "id in logs",
+        "state",
+        "clock",
+        "leads",
+        "replicas",
+        "load",
+        "http",
     ];
     output::table(&titles, nodes);
     output::line("");
@@ -92,7 +96,7 @@ fn problems(view: &ClusterView) {
     }
 }
 
-/// What moves, how far it is and why; else where the shard was asked to be.
+/// Describes a shard's current move, or else its lagging replicas and requested placement.
 fn moves(view: &ClusterView, shard: &ShardView) -> String {
     let Some(moving) = &shard.moving else {
         let behind = shard.behind.iter().map(|one| catches_up(view, one));
@@ -105,18 +109,18 @@ fn moves(view: &ClusterView, shard: &ShardView) -> String {
     let percent = percent.map_or_else(String::new, |percent| format!(", {percent} %"));
     let received = shard.behind.iter().find_map(|one| one.snapshot_bytes);
     let received = received.map_or_else(String::new, |bytes| {
-        format!(", a snapshot comes: {} KiB so far", bytes >> 10)
+        format!(", receiving a snapshot: {} KiB so far", bytes >> 10)
     });
-    let reason = shard.reason.as_deref().unwrap_or("decided just now");
+    let reason = shard.reason.as_deref().unwrap_or("just scheduled");
     format!("{moving}{percent}{received} ({reason})")
 }
 
-/// How far a replica is behind.
+/// Describes how far a replica lags.
 fn catches_up(view: &ClusterView, one: &BehindView) -> String {
     let name = names::of(view, one.node);
     match one.snapshot_bytes {
-        Some(bytes) => format!("{name} gets a snapshot: {} KiB so far", bytes >> 10),
-        None => format!("{name} catches up: {} entries behind", one.entries),
+        Some(bytes) => format!("{name} is receiving a snapshot: {} KiB so far", bytes >> 10),
+        None => format!("{name} is catching up: {} entries behind", one.entries),
     }
 }
 
@@ -124,14 +128,18 @@ fn asked(view: &ClusterView, shard: &ShardView) -> Option<String> {
     let place = shard.asked.as_ref()?;
     let leader = place
         .leader
-        .map(|id| format!("led by {}", names::of(view, id)));
+        .map(|id| format!("leader {}", names::of(view, id)));
     let held = (!place.replicas.is_empty())
-        .then(|| format!("held by {}", names::list(view, &place.replicas)));
+        .then(|| format!("replicas {}", names::list(view, &place.replicas)));
     let wishes: Vec<String> = leader.into_iter().chain(held).collect();
-    Some(format!("to be {} ({})", wishes.join(" and "), place.by))
+    Some(format!(
+        "requested: {} ({})",
+        wishes.join(" and "),
+        place.by
+    ))
 }
 
-/// How far a node's clock is from the others'.
+/// Formats a node's clock offset from the other nodes.
 fn clock(node: &NodeView) -> String {
     match node.clock_ahead_ms {
         Some(ahead) if node.wrong_clock => format!("WRONG by {ahead} ms"),
@@ -140,10 +148,10 @@ fn clock(node: &NodeView) -> String {
     }
 }
 
-/// The nodes that hold a shard, with those whose replica differs or is damaged.
+/// Lists a shard's replicas, marking those that have diverged or are damaged.
 fn replicas(shard: &ShardView, name: impl Fn(u64) -> String) -> String {
     let said = |id: &u64| match shard.fenced.contains(id) {
-        true => format!("{} (differs)", name(*id)),
+        true => format!("{} (diverged)", name(*id)),
         false if shard.damaged.contains(id) => format!("{} (damaged)", name(*id)),
         false => name(*id),
     };
@@ -155,7 +163,7 @@ fn replicas(shard: &ShardView, name: impl Fn(u64) -> String) -> String {
     all.join(", ")
 }
 
-/// Up to which index the replicas agree.
+/// Formats the log index up to which the replicas' state hashes agree.
 fn agreed(shard: &ShardView) -> String {
     match shard.agreed {
         Some(index) if shard.stopped => format!("STOPPED at {index}: no majority"),

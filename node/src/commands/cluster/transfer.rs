@@ -1,5 +1,4 @@
-//! `troupe cluster transfer`: the lead of a shard goes to another node. The cluster does it; the command waits
-//! until the other node leads, and may be interrupted.
+//! `troupe cluster transfer`: transfers leadership of a shard. The transfer continues if the command is interrupted.
 
 use std::time::{Duration, Instant};
 
@@ -11,15 +10,10 @@ use crate::arguments::{Output, TransferArguments};
 use crate::client::Client;
 use crate::output;
 
-/// How often it is looked.
 const LOOK: Duration = Duration::from_millis(50);
-/// After this time the node is not going to take it: it is silent, or has no room.
+/// How long to wait for the transfer. A node that takes longer is probably unreachable or out of disk space.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Asks for it, and waits until it is so.
-///
-/// # Errors
-/// The node holds no replica, does not take the lead in time, or the cluster cannot be reached.
 pub(super) fn run(arguments: &TransferArguments) -> anyhow::Result<()> {
     let client = Client::new(&arguments.client);
     let path = format!("/cluster/shards/{}/transfer", arguments.shard);
@@ -31,9 +25,9 @@ pub(super) fn run(arguments: &TransferArguments) -> anyhow::Result<()> {
     while !arguments.no_wait && !leads(&view, arguments) {
         if began.elapsed() > PATIENCE {
             bail!(
-                "{} does not lead shard {} after {} s; it will as soon as it can\n\
-                 hint: `troupe cluster status` shows whether it is silent or far behind; \
-                 `troupe cluster rebalance` forgets the wish",
+                "{} is not the leader of shard {} after {} s; the transfer is still pending\nhint: `troupe \
+                 cluster status` shows whether the node is silent or lagging; `troupe cluster rebalance` cancels \
+                 the transfer",
                 arguments.to,
                 arguments.shard,
                 PATIENCE.as_secs()
@@ -47,7 +41,7 @@ pub(super) fn run(arguments: &TransferArguments) -> anyhow::Result<()> {
     }
     let verb = match leads(&view, arguments) {
         true => "leads",
-        false => "is to lead",
+        false => "will lead",
     };
     output::line(&format!(
         "{} {verb} shard {}",

@@ -1,4 +1,4 @@
-//! What became of running instances, or would, for people.
+//! Prints the result of a migration or its dry run.
 
 use std::process::ExitCode;
 
@@ -7,10 +7,10 @@ use api::{MigratedView, WaitView};
 use crate::commands::remedies::remedies;
 use crate::output;
 
-/// Says where each running instance would go on.
+/// Prints how a migration would affect the running instances.
 pub(in crate::commands) fn dry_run(workers: &[MigratedView], restart: bool) {
     if workers.is_empty() {
-        return output::line("no running instance has another program");
+        return output::line("no running instances need to be migrated");
     }
     let rows = workers.iter().flat_map(|worker| {
         worker.waits.iter().map(|wait| {
@@ -24,7 +24,7 @@ pub(in crate::commands) fn dry_run(workers: &[MigratedView], restart: bool) {
         })
     });
     output::table(
-        &["worker", "instances", "wait at", "then", "for example"],
+        &["worker", "instances", "waiting at", "outcome", "examples"],
         rows,
     );
     workers.iter().for_each(|worker| changes(&worker.waits));
@@ -33,18 +33,18 @@ pub(in crate::commands) fn dry_run(workers: &[MigratedView], restart: bool) {
     }
 }
 
-/// Says what becomes of the states of an example.
+/// Prints the state of one example instance before and after the migration.
 fn changes(waits: &[WaitView]) {
     for wait in waits {
         if let (Some(states), Some(example)) = (&wait.states, wait.examples.first()) {
-            output::line(&format!("the state of {example}, for example:"));
+            output::line(&format!("example state, from {example}:"));
             output::line(&format!("  before  {}", states.before));
             output::line(&format!("  after   {}", states.after));
         }
     }
 }
 
-/// 1 where instances would keep their program, so that a build server can ask before a deploy.
+/// Returns failure if some instances cannot migrate, so that CI can check before a deploy.
 pub(in crate::commands) fn exit_code(workers: &[MigratedView], restart: bool) -> ExitCode {
     let mut waits = workers.iter().flat_map(|worker| &worker.waits);
     match !restart && waits.any(|wait| wait.to.is_none()) {
@@ -53,7 +53,7 @@ pub(in crate::commands) fn exit_code(workers: &[MigratedView], restart: bool) ->
     }
 }
 
-/// Says how many moved, and which did not.
+/// Prints how many instances migrated, and why the others did not.
 pub(in crate::commands) fn show(workers: &[MigratedView]) {
     for worker in workers {
         let instances = if worker.moved == 1 {
@@ -62,15 +62,18 @@ pub(in crate::commands) fn show(workers: &[MigratedView]) {
             "instances"
         };
         output::line(&format!(
-            "{} running {instances} of {} took the new program",
+            "migrated {} running {instances} of {}",
             worker.moved, worker.name
         ));
         if worker.restarted > 0 {
-            output::line(&format!("  {} began anew in it", worker.restarted));
+            output::line(&format!(
+                "  {} restarted on the new program",
+                worker.restarted
+            ));
         }
         for wait in &worker.waits {
             output::line(&format!(
-                "  {} at {}: {}",
+                "  {} not migrated at {}: {}",
                 wait.instances,
                 wait.at,
                 stays(wait)
@@ -82,26 +85,26 @@ pub(in crate::commands) fn show(workers: &[MigratedView]) {
 
 fn then(wait: &WaitView, restart: bool) -> String {
     match &wait.to {
-        Some(to) => format!("go on at {to}"),
-        None if restart => "begin anew, and send again what they have sent".to_owned(),
+        Some(to) => format!("continue at {to}"),
+        None if restart => "restart and send earlier messages again".to_owned(),
         None => format!(
-            "keep the old one: {}",
+            "cannot migrate: {}",
             wait.why.as_deref().unwrap_or_default()
         ),
     }
 }
 
 fn stays(wait: &WaitView) -> String {
-    // An instance may have begun with the old program meanwhile.
+    // An instance may have started on the old program during the migration.
     let why = wait
         .why
         .as_deref()
-        .unwrap_or("it began meanwhile: deploy again");
+        .unwrap_or("started during the migration; deploy again");
     let keys = wait.examples.join(", ");
     format!("{why} (for example {keys})")
 }
 
-/// Says what the author can do about instances that stay.
+/// Prints remedies for the instances that cannot migrate.
 fn advise(workers: &[MigratedView]) {
     let waits = workers.iter().flat_map(|worker| &worker.waits);
     remedies(waits.filter_map(|wait| {

@@ -1,6 +1,6 @@
-//! The bus of `troupe dev`: none of its own, or a real one with the services of a cluster.
+//! Connects `troupe dev` to an embedded bus, or to a NATS server in order to use a cluster's services.
 //!
-//! Before it: the arguments. After it: the node. Guarantees: a node for development never joins a cluster that is there.
+//! A development node never joins an existing cluster.
 
 use std::time::Duration;
 
@@ -12,13 +12,10 @@ use transport::{ClusterName, Subjects, SubscribeOptions};
 
 use crate::commands::node::buses;
 
-/// Nodes tell each other that they are there several times in it.
+/// How long to listen for other nodes. This covers several of their announcements.
 const LISTEN: Duration = Duration::from_millis(1500);
 
-/// Connects to the bus of the settings.
-///
-/// # Errors
-/// It cannot be reached, or nodes of the cluster are there.
+/// Connects to the configured bus. Fails if nodes of the same cluster are running on it.
 pub(super) async fn connect(config: &Config) -> anyhow::Result<Buses> {
     if config.bus == EMBEDDED {
         return Ok(embedded_buses());
@@ -30,8 +27,8 @@ pub(super) async fn connect(config: &Config) -> anyhow::Result<Buses> {
     let heard = tokio::time::timeout(LISTEN, others.receive()).await;
     ensure!(
         !matches!(heard, Ok(Some(_))),
-        "nodes of the cluster `{}` are on that bus, and this one would join them: stop them, or work with another --cluster, and \
-         start the services that you need for it",
+        "nodes of the cluster `{}` are running on that bus, and this node would join them; stop them, or choose \
+         another --cluster and start the services you need for it",
         config.cluster
     );
     Ok(buses)

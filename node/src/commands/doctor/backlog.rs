@@ -1,20 +1,20 @@
-//! The `backlog` check of `doctor`: names the workers whose work piles up or loops, and how to stop them.
+//! The `backlog` check of `troupe doctor`: finds workers that have a backlog or are in a message loop.
 
 use api::{BacklogPage, BacklogView, Problem};
 
 use super::{Check, cluster};
 
 const WHAT: &str = "backlog";
-/// Queued jobs or mailbox messages from which a backlog is reported.
+/// The number of queued jobs or mailbox messages that counts as a backlog.
 const MANY: u64 = 1_000;
-/// Age from which a queue is reported, in milliseconds.
+/// The queue age that counts as a backlog.
 const OLD_MS: u64 = 5_000;
-/// Length from which a chain of messages is reported as a loop.
+/// The length of a message chain that counts as a loop.
 const LOOP_HOPS: u32 = 1_000;
-/// Workers that are named at most.
+/// The maximum number of workers to report.
 const NAMED_MAX: usize = 5;
 
-/// Checks the cluster of the node at an address. Adds nothing if no node answers: other checks report that.
+/// Checks the cluster at `url`. Returns nothing if the node is unreachable, which other checks report.
 pub(super) fn at(url: &str) -> Vec<Check> {
     let page =
         cluster::client(url).and_then(|client| client.get::<BacklogPage>("/cluster/backlog"));
@@ -26,7 +26,7 @@ pub(super) fn at(url: &str) -> Vec<Check> {
                 "not checked: {}",
                 error.to_string().lines().next().unwrap_or_default()
             ),
-            "run `troupe doctor` again when the other checks are good",
+            "run `troupe doctor` again after fixing the other problems",
         )],
         Err(_) => Vec::new(),
     }
@@ -59,7 +59,8 @@ fn check(view: &BacklogView) -> Option<Check> {
     let from = sender.map_or_else(String::new, |sender| format!(", the newest from {sender}"));
     let cause = sender.unwrap_or(name);
     let stop = format!(
-        "if that is not intended, `troupe pause --all {cause}{flag}` holds it and `troupe kill --all {cause}{flag}` ends it"
+        "if this is unintended, pause it with `troupe pause --all {cause}{flag}` or stop it with `troupe kill \
+         --all {cause}{flag}`"
     );
     let (found, hint) = if view.paused {
         let hint = format!("`troupe resume --all {name}{flag}` resumes it");
@@ -71,12 +72,12 @@ fn check(view: &BacklogView) -> Option<Check> {
         );
         (
             found,
-            "new work for it waits until they are gone".to_owned(),
+            "its new work is held until they are discarded".to_owned(),
         )
     } else if let Some(quota) = &view.quota {
         let hint = format!("`troupe quota show{flag}` shows the limits; {stop}");
         (
-            format!("{worker} waits for the quota `{quota}`; queued jobs: {queued}{from}"),
+            format!("{worker} is throttled by the quota `{quota}`; queued jobs: {queued}{from}"),
             hint,
         )
     } else if *queued >= MANY || *queued > 0 && view.age_ms >= OLD_MS {
@@ -88,12 +89,12 @@ fn check(view: &BacklogView) -> Option<Check> {
     } else if view.chain_hops >= LOOP_HOPS {
         let hops = view.chain_hops;
         (
-            format!("{worker} is in a loop: {hops} messages have caused each other{from}"),
+            format!("{worker} is in a loop: a chain of {hops} messages{from}"),
             stop,
         )
     } else if *mailbox >= MANY {
         let hint = format!(
-            "`troupe list {name}{flag}` shows its instances, `troupe get` what they wait for"
+            "`troupe list {name}{flag}` lists its instances, and `troupe get` shows what each is waiting for"
         );
         (
             format!("{worker} has {mailbox} messages in its mailboxes"),
@@ -143,7 +144,7 @@ mod tests {
         let check = check(&backlog(1, 80_000, "Mailer")).unwrap();
         assert_eq!(
             check.found,
-            "Mailer in shop is in a loop: 80000 messages have caused each other"
+            "Mailer in shop is in a loop: a chain of 80000 messages"
         );
     }
 }

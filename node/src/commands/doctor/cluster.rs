@@ -1,4 +1,4 @@
-//! What `doctor` checks of the cluster, where the node of these settings runs, or of a node that is named.
+//! The cluster checks of `troupe doctor`: node, members, clocks, shards and reported problems.
 
 use std::net::TcpStream;
 
@@ -12,7 +12,7 @@ use crate::arguments::{ClientArguments, Output};
 use crate::authority::Authority;
 use crate::client::Client;
 
-/// The address of the node that runs with these settings.
+/// Returns the URL of the node that runs with these settings.
 pub(super) fn url(config: &Config) -> String {
     let secrets = config.secrets.as_deref();
     let scheme = match secrets.and_then(|folder| find(folder, CERTIFICATE)) {
@@ -30,28 +30,28 @@ pub(super) fn all(config: &Config) -> Vec<Check> {
             checks.extend(of(&view));
             checks
         }
-        // Somebody is there, and does not tell this client.
+        // The port is open, so the likely cause is authentication or TLS.
         Err(error) if TcpStream::connect(reachable(&config.http)).is_ok() => vec![Check::doubtful(
             "cluster",
             format!("{error:#}"),
-            "name your token in TROUPE_TOKEN_FILE, and the authority of its certificate in TROUPE_AUTHORITY",
+            "set TROUPE_TOKEN_FILE to your token file and TROUPE_AUTHORITY to the CA certificate",
         )],
         Err(_) => vec![Check::good(
             "cluster",
-            "no node answers at that address, so that nothing more was checked",
+            "not checked: no node is running at this address",
         )],
     }
 }
 
-/// Checks the cluster of the node at an address.
+/// Checks the cluster of the node at `url`.
 pub(super) fn at(url: &str) -> Vec<Check> {
     const WHAT: &str = "node";
     match view(url) {
         Ok(view) => {
             let serves = obstacle(&view)
-                .unwrap_or_else(|| Check::good(WHAT, format!("serves the cluster {}", view.name)));
+                .unwrap_or_else(|| Check::good(WHAT, format!("serving cluster {}", view.name)));
             let mut secrets = secrets(url);
-            // The node's own report has covered these.
+            // Skip problems that the node has already reported.
             let own = view.nodes.iter().filter(|node| node.id == view.answered_by);
             let reported: Vec<_> = own.flat_map(|node| &node.problems).collect();
             secrets.retain(|check| reported.iter().all(|problem| problem.kind != check.what));
@@ -61,7 +61,7 @@ pub(super) fn at(url: &str) -> Vec<Check> {
         Err(error) => vec![Check::bad(
             WHAT,
             format!("{error:#}"),
-            "name a node that runs with --url; on its machine, `troupe doctor` without it checks more",
+            "pass the URL of a running node with --url, or run `troupe doctor` without --url on the node's machine",
         )],
     }
 }
@@ -79,7 +79,7 @@ pub(super) fn client(url: &str) -> anyhow::Result<Client> {
     }))
 }
 
-/// What a node says of its folder of secrets in its metrics.
+/// Checks the node's secrets directory and certificate through its metrics.
 fn secrets(url: &str) -> Vec<Check> {
     let metrics = match client(url).and_then(|client| client.metrics()) {
         Ok(metrics) => metrics,
@@ -87,8 +87,8 @@ fn secrets(url: &str) -> Vec<Check> {
             return vec![Check::doubtful(
                 "metrics",
                 format!("{error:#}"),
-                "its certificate and its folder of secrets were not checked: have whatever stands before the node let /metrics \
-                 through, or ask the node itself",
+                "the certificate and secrets directory were not checked; allow /metrics through the proxy, or \
+                 connect to the node directly",
             )];
         }
     };
@@ -102,8 +102,8 @@ fn secrets(url: &str) -> Vec<Check> {
     let refused = refused.map(|_| {
         Check::bad(
             "secrets",
-            "the node ignores a file of its folder of secrets, because it has a mistake",
-            "its log names the file and the place",
+            "the node is ignoring an invalid file in its secrets directory",
+            "see the node's log for the file and position",
         )
     });
     refused.into_iter().chain(left).collect()
@@ -111,7 +111,7 @@ fn secrets(url: &str) -> Vec<Check> {
 
 fn of(view: &ClusterView) -> Vec<Check> {
     match view.removed {
-        // What such a node knows of the others is old.
+        // A removed node's view of the cluster is stale.
         true => Vec::new(),
         false => {
             let reported = view
@@ -128,12 +128,12 @@ fn of(view: &ClusterView) -> Vec<Check> {
     }
 }
 
-/// A problem that a node reports of itself.
+/// Converts a problem that a node reports into a check.
 fn problem(node: &NodeView, problem: &NodeProblem) -> Check {
     let (what, hint) = match problem.kind.as_str() {
         "disk" => (
             "disk",
-            "free space on that node; until then it accepts no new work",
+            "free up disk space on that node; it rejects new work until then",
         ),
         "replica" if problem.warning => (
             "replica",
@@ -141,16 +141,17 @@ fn problem(node: &NodeView, problem: &NodeProblem) -> Check {
         ),
         "replica" => (
             "replica",
-            "a damaged replica is rebuilt while another node leads with an intact one; if this persists, see the node's log and the page of the error code",
+            "a damaged replica is rebuilt automatically from an intact leader; if this persists, see the node's \
+             log and the error code's page",
         ),
         "subscription" => (
             "subscription",
-            "remove the cause; the node retries by itself",
+            "fix the cause; the node retries automatically",
         ),
         "secrets" => ("secrets", "correct the file on that node"),
         "certificate" => (
             "certificate",
-            "put a new one into that node's folder of secrets",
+            "put a renewed certificate in that node's secrets directory",
         ),
         _ => ("node", "see that node's log"),
     };
@@ -161,7 +162,7 @@ fn problem(node: &NodeView, problem: &NodeProblem) -> Check {
     }
 }
 
-/// Replicas that are far behind their leaders.
+/// Reports replicas that lag far behind their leaders.
 fn lagging(view: &ClusterView) -> Option<Check> {
     let is_behind = |node: &&NodeView| {
         let mut behind = view.shards.iter().flat_map(|shard| &shard.behind);
@@ -176,12 +177,12 @@ fn lagging(view: &ClusterView) -> Option<Check> {
                 "replicas on {} are far behind their leaders",
                 names.join(", ")
             ),
-            "`troupe cluster status` shows whether they catch up",
+            "`troupe cluster status` shows whether they are catching up",
         )
     })
 }
 
-/// The replicas of a shard that take part in it.
+/// Counts a shard's replicas that are reachable and neither diverged nor damaged.
 fn working_replicas(view: &ClusterView, shard: &ShardView) -> usize {
     let works = |id: &&u64| {
         let mut nodes = view.nodes.iter();
@@ -192,35 +193,34 @@ fn working_replicas(view: &ClusterView, shard: &ShardView) -> usize {
     shard.replicas.iter().filter(works).count()
 }
 
-/// What keeps the node that answers from its work, by which everything else is to be judged.
+/// Returns the problem, if any, that prevents the contacted node from serving. It affects all other checks.
 fn obstacle(view: &ClusterView) -> Option<Check> {
     const WHAT: &str = "node";
     let waits = view.waits.as_deref();
     if view.removed {
-        let hint =
-            "stop it, and give it another --data, or move its folder away: it joins as a new node";
+        let hint = "stop it, then move its data directory away or pass another --data; it will join as a new node";
         return Some(Check::bad(WHAT, waits.unwrap_or_default(), hint));
     }
     if view.off_bus {
         return Some(Check::bad(
             "bus",
-            "the node that answers has no connection to it",
-            "start the NATS server, or mend the network to it; nodes connect again by themselves",
+            "the contacted node is disconnected from the bus",
+            "start the NATS server or fix the network; nodes reconnect automatically",
         ));
     }
-    let hint = "start the nodes that are missing; where they are gone for good, see `troupe cluster recover --help`";
-    waits.map(|waits| Check::bad(WHAT, format!("it does not serve yet: {waits}"), hint))
+    let hint = "start the missing nodes; if they are permanently lost, see `troupe cluster recover --help`";
+    waits.map(|waits| Check::bad(WHAT, format!("not ready: {waits}"), hint))
 }
 
-/// What to do about nodes that are not heard. Without the bus nobody is, however well they are.
+/// Returns `hint`, unless the bus is down: healthy nodes also appear silent then.
 fn unheard<'a>(view: &ClusterView, hint: &'a str) -> &'a str {
     match view.off_bus {
-        true => "look again when the bus is back",
+        true => "check again when the bus is reachable",
         false => hint,
     }
 }
 
-/// An address that listens everywhere is asked here.
+/// Replaces a wildcard listen address with loopback.
 fn reachable(http: &str) -> String {
     match http.rsplit_once(':') {
         Some(("0.0.0.0" | "[::]", port)) => format!("127.0.0.1:{port}"),
@@ -234,15 +234,15 @@ fn serves(config: &Config, view: &ClusterView) -> Check {
         return obstacle;
     }
     match view.name == config.cluster {
-        true => Check::good(WHAT, format!("serves the cluster {}", view.name)),
+        true => Check::good(WHAT, format!("serving cluster {}", view.name)),
         false => Check::bad(
             WHAT,
             format!(
-                "a node of the cluster `{}` answers at {}",
+                "a node of the cluster `{}` is listening on {}",
                 view.name, config.http
             ),
             format!(
-                "these settings name the cluster `{}`: give another --http",
+                "these settings are for the cluster `{}`; choose another --http address",
                 config.cluster
             ),
         ),
@@ -259,7 +259,7 @@ fn nodes(view: &ClusterView) -> Check {
         .collect();
     let all = view.nodes.len();
     match silent.is_empty() {
-        true => Check::good(WHAT, format!("all {all} are heard")),
+        true => Check::good(WHAT, format!("all {all} are reachable")),
         false => Check::bad(
             WHAT,
             format!(
@@ -269,7 +269,7 @@ fn nodes(view: &ClusterView) -> Check {
             ),
             unheard(
                 view,
-                "start them; one that is gone for good: `troupe cluster drain` and `remove`",
+                "start them; if one is permanently lost, use `troupe cluster drain` and `troupe cluster remove`",
             ),
         ),
     }
@@ -289,8 +289,8 @@ fn clocks(view: &ClusterView) -> Check {
         true => Check::good(WHAT, format!("within {furthest} ms of each other")),
         false => Check::bad(
             WHAT,
-            format!("wrong on {}", wrong.join(", ")),
-            "set them, and let a time service keep them; until then these nodes lead nothing",
+            format!("out of sync on {}", wrong.join(", ")),
+            "synchronize them with NTP; these nodes cannot lead shards until then",
         ),
     }
 }
@@ -313,19 +313,19 @@ fn shards(view: &ClusterView) -> Check {
             format!("{leaderless} of {all} have no leader, {stopped} have stopped"),
             unheard(
                 view,
-                "start the nodes that hold them; `troupe cluster status` shows which",
+                "start the nodes that have their replicas; `troupe cluster status` lists them",
             ),
         );
     }
     match thin {
         0 => Check::good(
             WHAT,
-            format!("all {all} are led, with {wanted} replicas each"),
+            format!("all {all} have a leader and {wanted} replicas"),
         ),
         _ => Check::doubtful(
             WHAT,
             format!("{thin} of {all} have fewer than {wanted} working replicas"),
-            "the cluster makes new ones where there is room; `troupe cluster status` shows how far it is",
+            "the cluster adds replicas on nodes with free capacity; `troupe cluster status` shows the progress",
         ),
     }
 }
@@ -336,7 +336,7 @@ mod tests {
 
     use super::*;
 
-    /// A cluster of two, one of which is silent.
+    /// Returns a two-node cluster with one silent node, overriding the fields in `more`.
     fn seen(more: &serde_json::Value) -> ClusterView {
         let node = |id: u64, state: &str| json!({ "id": id, "name": format!("node-{id}"), "http": "", "state": state, "leads": 0, "replicas": 0 });
         let mut view = json!({
@@ -349,7 +349,6 @@ mod tests {
         serde_json::from_value(view).unwrap()
     }
 
-    /// All that is advised.
     fn hints(view: &ClusterView) -> String {
         let checks = obstacle(view).into_iter().chain(of(view));
         let hints = checks.filter_map(|check| check.hint);

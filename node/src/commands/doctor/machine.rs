@@ -1,4 +1,4 @@
-//! What `doctor` checks of the machine: folder, room, flushes, clock, files, the address, the bus.
+//! The local checks of `troupe doctor`: data directory, disk, clock, file limit, HTTP address and bus.
 
 use std::fs::{File, TryLockError};
 use std::io::{self, Read, Write};
@@ -7,21 +7,22 @@ use std::path::Path;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use cluster_raft::disk::{Disk, FileDisk};
+use rustix::process::{Resource, getrlimit};
 use server::composition::BUS_BYTES_MIN;
 use server::config::{Config, EMBEDDED};
 use transport_nats::NatsBus;
 
 use super::Check;
 
-/// Flushes that are timed; the median counts.
+/// The number of flushes whose median is reported.
 const FLUSHES: usize = 15;
-/// A flush that takes longer makes every request slow.
+/// The flush time above which every request becomes slow.
 const FLUSH_SLOW: Duration = Duration::from_millis(10);
-/// Files that a node may need open: connections, segments, tables.
+/// The number of open files that a node may need for connections, log segments and tables.
 const OPEN_FILES: u64 = 4_096;
-/// How long a server has for its first word.
+/// The timeout for connecting to the bus.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// The beginning of 2024: a clock before that was never set.
+/// The start of 2024. An earlier time means that the clock was never set.
 const CLOCK_LEAST_S: u64 = 1_704_067_200;
 
 pub(super) fn all(config: &Config) -> Vec<Check> {
@@ -37,7 +38,7 @@ pub(super) fn all(config: &Config) -> Vec<Check> {
     checks
 }
 
-/// The folder, or the nearest above it that is there: that disk will hold it.
+/// Returns the data directory or its nearest existing ancestor, which is on the same disk.
 fn existing(data: &Path) -> Option<&Path> {
     let mut above = data
         .ancestors()
@@ -52,27 +53,30 @@ fn folder(data: &Path) -> Check {
     const WHAT: &str = "data folder";
     let shown = data.display();
     if !data.exists() {
-        return Check::good(WHAT, format!("{shown} is not there yet; a node makes it"));
+        return Check::good(
+            WHAT,
+            format!("{shown} does not exist yet; the node will create it"),
+        );
     }
     let lock = match File::open(data.join("lock")) {
         Ok(lock) => lock,
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            return Check::good(WHAT, format!("{shown} holds no node yet"));
+            return Check::good(WHAT, format!("{shown} contains no node data yet"));
         }
         Err(error) => {
-            let hint = "run it as the user that the node runs as";
+            let hint = "run this command as the node's user";
             return Check::bad(WHAT, format!("{shown}: {error}"), hint);
         }
     };
     match lock.try_lock() {
-        Ok(()) => Check::good(WHAT, format!("{shown} is that of a node that does not run")),
+        Ok(()) => Check::good(WHAT, format!("{shown} belongs to a stopped node")),
         Err(TryLockError::WouldBlock) => {
-            Check::good(WHAT, format!("{shown} is that of a node that runs"))
+            Check::good(WHAT, format!("{shown} is in use by a running node"))
         }
         Err(TryLockError::Error(error)) => Check::bad(
             WHAT,
             format!("{shown} cannot be locked: {error}"),
-            "use a local file system: locks keep two nodes from one folder",
+            "use a local file system; the lock prevents two nodes from sharing a directory",
         ),
     }
 }
@@ -86,8 +90,8 @@ fn room(folder: &Path, reserve_mib: u64) -> Check {
             return Check::bad(WHAT, error.to_string(), "check that the disk is mounted");
         }
     };
-    let found = format!("{free_mib} MiB, the node keeps {reserve_mib} MiB free");
-    let hint = "make room, or put `data` on a larger disk; below the reserve new work is refused";
+    let found = format!("{free_mib} MiB free, {reserve_mib} MiB reserved");
+    let hint = "free up space or move `data` to a larger disk; the node rejects new work below the reserve";
     match free_mib {
         free if free < reserve_mib => Check::bad(WHAT, found, hint),
         free if free < 4 * reserve_mib => Check::doubtful(WHAT, found, hint),
@@ -95,17 +99,14 @@ fn room(folder: &Path, reserve_mib: u64) -> Check {
     }
 }
 
-/// Writes what a commit writes, in a file of its own, and looks how long the disk takes.
+/// Times commit-sized writes to a temporary file.
 fn flush(folder: &Path) -> Check {
     const WHAT: &str = "disk flush";
-    let hint = "each commit waits for one: use a local disk with a write cache that is safe, not a network \
+    let hint = "every commit waits for a flush; use a local disk with a power-safe write cache, not a network \
                 file system";
     match median_flush(folder) {
         Ok(median) => {
-            let found = format!(
-                "{:.2} ms, the median of {FLUSHES}",
-                median.as_secs_f64() * 1e3
-            );
+            let found = format!("{:.2} ms (median of {FLUSHES})", median.as_secs_f64() * 1e3);
             match median > FLUSH_SLOW {
                 true => Check::doubtful(WHAT, found, hint),
                 false => Check::good(WHAT, found),
@@ -114,7 +115,7 @@ fn flush(folder: &Path) -> Check {
         Err(error) => Check::bad(
             WHAT,
             format!("{} cannot be written: {error}", folder.display()),
-            "run it as the user that the node runs as, or choose another folder",
+            "run this command as the node's user, or choose another directory",
         ),
     }
 }
@@ -152,29 +153,24 @@ fn clock() -> Check {
         true => Check::bad(
             WHAT,
             format!("{seconds} seconds since 1970"),
-            "set it, and let a time service keep it: a node half a second off leads nothing",
+            "set the clock and synchronize it with NTP; a node that is off by half a second cannot lead shards",
         ),
-        false => Check::good(WHAT, "set; whether it agrees with the other nodes is below"),
+        false => Check::good(WHAT, "set; the `clocks` check compares it with other nodes"),
     }
 }
 
 fn open_files() -> Check {
     const WHAT: &str = "open files";
-    let limits = std::fs::read_to_string("/proc/self/limits").unwrap_or_default();
-    let line = limits
-        .lines()
-        .find(|line| line.starts_with("Max open files"));
-    let soft = line.and_then(|line| line.split_whitespace().nth(3));
-    match soft.map(str::parse::<u64>) {
-        Some(Ok(most)) if most < OPEN_FILES => Check::doubtful(
+    match getrlimit(Resource::Nofile).current {
+        Some(limit) if limit < OPEN_FILES => Check::doubtful(
             WHAT,
-            format!("at most {most}"),
+            format!("at most {limit}"),
             format!(
-                "`ulimit -n {OPEN_FILES}` or more: connections and files of the state share them"
+                "raise the limit with `ulimit -n {OPEN_FILES}`; connections and data files both count towards it"
             ),
         ),
-        Some(_) => Check::good(WHAT, format!("at most {}", soft.unwrap_or_default())),
-        None => Check::good(WHAT, "the limit is not known here"),
+        Some(limit) => Check::good(WHAT, format!("at most {limit}")),
+        None => Check::good(WHAT, "unlimited"),
     }
 }
 
@@ -184,12 +180,12 @@ fn address(http: &str) -> Check {
         Ok(_) => Check::good(WHAT, format!("{http} is free")),
         Err(error) if error.kind() == io::ErrorKind::AddrInUse => Check::good(
             WHAT,
-            format!("{http} is in use, by this node where it runs"),
+            format!("{http} is in use, which is expected if the node is running"),
         ),
         Err(error) => Check::bad(
             WHAT,
             format!("{http}: {error}"),
-            "an address is HOST:PORT of this machine, such as 127.0.0.1:7070",
+            "expected a local HOST:PORT, such as 127.0.0.1:7070",
         ),
     }
 }
@@ -198,7 +194,7 @@ fn bus(config: &Config) -> Check {
     const WHAT: &str = "bus";
     let bus = config.bus.as_str();
     if bus == EMBEDDED {
-        return Check::good(WHAT, "embedded: this node is alone");
+        return Check::good(WHAT, "embedded (single node)");
     }
     let place = bus.split_once("://").map_or(bus, |(_, place)| place);
     let place = place.rsplit_once('@').map_or(place, |(_, place)| place);
@@ -208,18 +204,19 @@ fn bus(config: &Config) -> Check {
             Err(error) => Check::bad(
                 WHAT,
                 format!("{place}: {error:#}"),
-                "put the key that the server knows into `bus.key` of the folder of secrets: `troupe secrets nats` prints which it is to know",
+                "put a key that the server accepts in `bus.key` in the secrets directory; `troupe secrets nats` \
+                 prints the server's configuration",
             ),
         },
         Err(error) => Check::bad(
             WHAT,
             format!("{place}: {error}"),
-            "start a NATS server there (`nats-server`), or name another with --bus nats://HOST:PORT",
+            "start `nats-server` at that address, or pass another with --bus nats://HOST:PORT",
         ),
     }
 }
 
-/// Connects as the node would.
+/// Connects to the bus with the node's credentials.
 fn let_in(config: &Config) -> anyhow::Result<()> {
     let options = crate::commands::node::buses::options(config)?;
     crate::commands::runtime()?.block_on(async {
@@ -228,12 +225,12 @@ fn let_in(config: &Config) -> anyhow::Result<()> {
     })
 }
 
-/// The line with which a NATS server begins, as JSON.
+/// Reads the `INFO` line that a NATS server sends first.
 fn greeting(place: &str) -> io::Result<serde_json::Value> {
     let mut places = place.to_socket_addrs()?;
     let place = places
         .next()
-        .ok_or_else(|| io::Error::other("the name has no address"))?;
+        .ok_or_else(|| io::Error::other("the host name does not resolve"))?;
     let mut stream = TcpStream::connect_timeout(&place, PATIENCE)?;
     stream.set_read_timeout(Some(PATIENCE))?;
     let mut bytes = Vec::new();
@@ -248,7 +245,8 @@ fn greeting(place: &str) -> io::Result<serde_json::Value> {
     let info = text
         .strip_prefix("INFO ")
         .and_then(|rest| rest.lines().next());
-    let info = info.ok_or_else(|| io::Error::other("what answers there is no NATS server"))?;
+    let info =
+        info.ok_or_else(|| io::Error::other("the server at this address is not a NATS server"))?;
     Ok(serde_json::from_str(info)?)
 }
 
@@ -257,14 +255,14 @@ fn judge_bus(place: &str, info: &serde_json::Value) -> Check {
     let version = info["version"].as_str().unwrap_or("of unknown version");
     let most = info["max_payload"].as_u64().unwrap_or(0);
     let found = format!(
-        "NATS {version} at {place}, messages of at most {} KiB",
+        "NATS {version} at {place}, maximum payload {} KiB",
         most >> 10
     );
     match most < BUS_BYTES_MIN as u64 {
         true => Check::bad(
             WHAT,
             found,
-            "set `max_payload: 1MB` in the server's configuration: entries of the log travel whole",
+            "set `max_payload: 1MB` in the server's configuration; log entries are not split across messages",
         ),
         false => Check::good(WHAT, found),
     }
@@ -299,7 +297,7 @@ mod tests {
         let found = bus(&config);
         answers.join().unwrap();
         assert_eq!(found.verdict, Verdict::Bad);
-        assert!(found.found.contains("no NATS server"), "{found:?}");
+        assert!(found.found.contains("not a NATS server"), "{found:?}");
         let gone = bus(&config);
         assert!(gone.found.contains("refused"), "{gone:?}");
     }

@@ -1,4 +1,4 @@
-//! What `doctor` checks of a node's folder of secrets: the rules, and how long the certificate holds.
+//! The secrets checks of `troupe doctor`: access rules and certificate expiry.
 
 use std::path::Path;
 
@@ -9,10 +9,11 @@ use server::secrets::{CERTIFICATE, find};
 use super::Check;
 
 const DAY: i64 = 24 * 60 * 60;
-/// Before that, certificates are renewed by those who renew them on their own.
+/// Automatic renewal normally happens earlier than this many days before expiry.
 const RENEWED_DAYS: i64 = 14;
 const CERTIFICATES: &str = "certificate";
-const RENEW: &str = "put a new one into the folder of secrets; the node takes it without a restart";
+const RENEW: &str =
+    "put a renewed certificate in the secrets directory; the node loads it without a restart";
 
 pub(super) fn all(folder: &Path) -> Vec<Check> {
     let mut checks = vec![rules(folder)];
@@ -25,11 +26,14 @@ fn rules(folder: &Path) -> Check {
     let path = folder.join(FILE);
     let text = text_file::read(&path).map_err(anyhow::Error::from);
     match text.and_then(|text| Rules::read(&text)) {
-        Ok(rules) => Check::good(WHAT, format!("{} clients are known", rules.clients.len())),
+        Ok(rules) => Check::good(
+            WHAT,
+            format!("{} clients are configured", rules.clients.len()),
+        ),
         Err(error) => Check::bad(
             WHAT,
             format!("{}: {error:#}", path.display()),
-            "mend the file; a node that runs goes on with the old one, and none starts with this one",
+            "fix the file; running nodes keep the previous rules, but no node can start with it",
         ),
     }
 }
@@ -37,19 +41,23 @@ fn rules(folder: &Path) -> Check {
 fn certificate(path: &Path) -> Check {
     let pem = text_file::read_pem(path).ok();
     match pem.and_then(|pem| certificates::seconds_left(&pem)) {
-        None => Check::bad(CERTIFICATES, format!("{} is none", path.display()), RENEW),
+        None => Check::bad(
+            CERTIFICATES,
+            format!("{} is not a valid certificate", path.display()),
+            RENEW,
+        ),
         Some(left) => certificate_left(left),
     }
 }
 
-/// Judges how many seconds a certificate holds.
+/// Checks a certificate that expires in `left` seconds.
 pub(super) fn certificate_left(left: i64) -> Check {
     let days = left / DAY;
     match left {
-        ..=0 => Check::bad(CERTIFICATES, "it has ended", RENEW),
+        ..=0 => Check::bad(CERTIFICATES, "expired", RENEW),
         _ if days < RENEWED_DAYS => {
-            Check::doubtful(CERTIFICATES, format!("it ends in {days} days"), RENEW)
+            Check::doubtful(CERTIFICATES, format!("expires in {days} days"), RENEW)
         }
-        _ => Check::good(CERTIFICATES, format!("it holds for {days} days")),
+        _ => Check::good(CERTIFICATES, format!("valid for {days} more days")),
     }
 }

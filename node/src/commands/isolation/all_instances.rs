@@ -1,4 +1,5 @@
-//! `--all` of `troupe pause`, `resume`, `cancel` and `kill`: all instances of a worker, with its queued work.
+//! Implements `--all` for `troupe pause`, `resume`, `cancel` and `kill`, which covers a worker's instances and queued
+//! work.
 
 use anyhow::bail;
 use api::{Problem, WorkerActionView};
@@ -32,7 +33,7 @@ pub(in crate::commands) fn cancel(arguments: &CancelArguments) -> anyhow::Result
     })
 }
 
-/// Points to `--all` if a command for one instance failed because it was given a bare name.
+/// Adds a hint about `--all` if no instance was found for a bare worker name.
 pub(in crate::commands) fn suggest(
     mut error: anyhow::Error,
     command: &str,
@@ -53,9 +54,9 @@ pub(in crate::commands) fn suggest(
     error
 }
 
-const DISCARDED: &str = "discarded; messages of other senders become dead letters";
+const DISCARDED: &str = "discarded; messages from other senders become dead letters";
 
-/// `describe` says what happened to the instances and to the queued work.
+/// Sends the request. `describe` returns the outcome for the instances and for the queued work.
 fn post(
     arguments: &InstanceArguments,
     route: &str,
@@ -65,7 +66,7 @@ fn post(
     if key.is_some() {
         let instance = &arguments.instance;
         bail!(
-            "--all takes a worker, but `{instance}` is an instance: write `{name}`, or omit --all"
+            "--all requires a worker name, but `{instance}` is an instance; pass `{name}`, or omit --all"
         );
     }
     let path = format!("/workers/{}/{route}", segment(name));

@@ -1,4 +1,4 @@
-//! Commands that contain a runaway worker.
+//! Commands for containing a runaway worker.
 
 pub(super) mod all_instances;
 pub(super) mod quota;

@@ -8,10 +8,7 @@ use crate::output;
 
 const PATH: &str = "/quota";
 
-/// Prints the limits and the usage after the command.
-///
-/// # Errors
-/// The cluster cannot be reached, or refuses.
+/// Runs the subcommand and prints the resulting limits and usage.
 pub(in crate::commands) fn run(command: &QuotaCommand) -> anyhow::Result<()> {
     let (view, client): (QuotaView, _) = match command {
         QuotaCommand::Show(client) => (Client::new(client).get(PATH)?, client),

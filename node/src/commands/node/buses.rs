@@ -1,7 +1,6 @@
-//! A node's connections to the others: over the bus, and directly where the settings say so.
+//! Connects a node to the others, through the bus and, if configured, directly.
 //!
-//! Before it: settings, and the folder of secrets. After it: the node. Guarantees: a bus on another machine is not used as
-//! nobody in particular, unless the settings allow it. Leaves to others: what a server allows to whom (`troupe secrets nats`).
+//! Unless `open` is set, a remote bus requires credentials and non-local direct connections require TLS.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -15,10 +14,7 @@ use transport::{Bus, ClusterName, Subjects};
 use transport_direct::{Direct, LaneKind};
 use transport_nats::{NatsAuth, NatsBus, NatsOptions};
 
-/// Connects. Direct connections end with what is returned beside the buses.
-///
-/// # Errors
-/// The settings cannot be used, or would let others in.
+/// Connects to the bus. Direct connections stay open until the returned [`Direct`] is dropped.
 pub(in crate::commands) async fn connect(
     config: &Config,
 ) -> anyhow::Result<(Buses, Option<Direct>)> {
@@ -28,8 +24,8 @@ pub(in crate::commands) async fn connect(
     };
     ensure!(
         config.open || options.tls.is_some() || is_local(&options.listen),
-        "E-open: nodes would connect to `{}` without encryption: put tls.crt, tls.key and ca.crt into the folder of --secrets, or \
-         say --open",
+        "E-open: direct connections to `{}` would be unencrypted; put tls.crt, tls.key and ca.crt in the \
+         --secrets directory, or pass --open",
         options.listen
     );
     let subjects = Subjects::new(&ClusterName::new(&config.cluster)?);
@@ -48,7 +44,7 @@ fn is_local(address: &str) -> bool {
     address.starts_with("localhost:") || parsed.is_ok_and(|address| address.ip().is_loopback())
 }
 
-/// Connections to the bus: votes and heartbeats, log data and worker traffic do not wait for each other.
+/// Opens three connections, so that votes and heartbeats, log data and worker traffic do not block each other.
 async fn buses(config: &Config) -> anyhow::Result<Buses> {
     if config.bus == EMBEDDED {
         return Ok(embedded_buses());
@@ -61,7 +57,7 @@ async fn buses(config: &Config) -> anyhow::Result<Buses> {
         };
         async move {
             let bus = NatsBus::connect(&options).await;
-            let bus = bus.context("cannot use the bus")?;
+            let bus = bus.context("cannot connect to the bus")?;
             anyhow::Ok(Arc::new(bus) as Arc<dyn Bus>)
         }
     };
@@ -72,10 +68,7 @@ async fn buses(config: &Config) -> anyhow::Result<Buses> {
     })
 }
 
-/// How this node connects, and as whom.
-///
-/// # Errors
-/// The bus is on another machine, and there is no key for it.
+/// Returns the node's NATS options. Fails if the bus is remote, there are no credentials and `open` is not set.
 pub(in crate::commands) fn options(config: &Config) -> anyhow::Result<NatsOptions> {
     let subjects = Subjects::new(&ClusterName::new(&config.cluster)?);
     let mut options = NatsOptions {
@@ -94,8 +87,8 @@ pub(in crate::commands) fn options(config: &Config) -> anyhow::Result<NatsOption
     let is_named = !server.is_anonymous || options.auth != NatsAuth::None;
     ensure!(
         config.open || server.is_local || is_named || options.tls_client_files.is_some(),
-        "E-open: the bus `{}` is on another machine, and this node has no key for it: name the folder that `troupe secrets new` \
-         makes in --secrets, put credentials into the URL, or say --open where everyone may use the bus",
+        "E-open: the bus `{}` is on another machine, and this node has no credentials for it; pass --secrets with \
+         a directory from `troupe secrets new`, put credentials in the URL, or pass --open to connect anonymously",
         transport_nats::shown(&config.bus)
     );
     Ok(options)

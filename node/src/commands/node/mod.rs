@@ -1,5 +1,4 @@
-//! `troupe node`: a node of a cluster. It finds the others on the bus, serves until it gets a signal, and
-//! then hands its leads over.
+//! `troupe node`: runs a cluster node until it receives a signal, then transfers its leadership and exits.
 
 pub(super) mod buses;
 
@@ -13,10 +12,6 @@ use transport_direct::Direct;
 use crate::arguments::NodeArguments;
 use crate::output;
 
-/// Runs the node until it is told to stop.
-///
-/// # Errors
-/// The settings, the folder, the address or the bus cannot be used, or the log is damaged.
 pub(super) fn run(arguments: &NodeArguments) -> anyhow::Result<()> {
     let config = settings(arguments)?;
     if arguments.print_config {
@@ -63,11 +58,7 @@ fn restart() -> std::io::Result<()> {
     Ok(())
 }
 
-/// The settings of `troupe node`.
-///
-/// # Errors
-/// The file cannot be read or has an unknown setting, or a value is out of its range; the error
-/// names it.
+/// Merges the configuration file with the flags and environment variables, and validates the result.
 pub(super) fn settings(arguments: &NodeArguments) -> anyhow::Result<Config> {
     let mut config = match &arguments.config {
         Some(path) => Config::read(path)?,

@@ -1,16 +1,16 @@
-//! What a step changed: the parts of the states that differ, each with its old and its new value.
+//! Summarizes the differences between two states.
 
 use api::JsonText;
 use serde_json::Value;
 
 use crate::output;
 
-/// Changed parts that stand in a row; of more, their number is told.
+/// The maximum number of changes to list. Further changes are only counted.
 const PARTS: usize = 4;
-/// Letters of a value.
+/// The maximum length of a value, in characters.
 const SHOWN: usize = 40;
 
-/// The parts of `after` that `before` had otherwise, in the order of `after`.
+/// Lists the properties that differ between `before` and `after`, in the order of `after`.
 pub(super) fn between(before: Option<&[JsonText]>, after: Option<&[JsonText]>) -> String {
     let Some(after) = after else {
         return "unknown".to_owned();

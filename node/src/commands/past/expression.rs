@@ -1,6 +1,6 @@
-//! Expressions as people type them, in the form that the cluster takes.
+//! Converts expressions from the command line into the functions that the API expects.
 
-/// An expression as a function of the state; one that is a function already stays.
+/// Wraps an expression in `(s, w) => …`, unless it is already a function.
 pub(super) fn function(text: &str) -> String {
     match text.contains("=>") && is_function(text) {
         true => text.to_owned(),
@@ -8,7 +8,7 @@ pub(super) fn function(text: &str) -> String {
     }
 }
 
-/// Whether a text begins with the parameters of a function.
+/// Returns whether `text` starts with an arrow function's parameters.
 fn is_function(text: &str) -> bool {
     let before = text.split("=>").next().unwrap_or_default().trim();
     let inner = before

@@ -1,4 +1,5 @@
-//! `troupe fork`: what would have become of an instance with another message, answer or input.
+//! `troupe fork`: continues an instance from a past step with different inputs, and compares the outcome with the
+//! original.
 
 use std::collections::BTreeMap;
 
@@ -11,15 +12,11 @@ use crate::arguments::{ForkArguments, Output};
 use crate::client::{Client, instance_path};
 use crate::output;
 
-/// Messages of each life that are printed.
+/// The maximum number of messages in each table.
 const SHOWN: usize = 40;
-/// Letters of a message on a line.
+/// The maximum length of a message, in characters.
 const LETTERS: usize = 100;
 
-/// Forks an instance, and prints where the lives part.
-///
-/// # Errors
-/// There is no such moment, something is no JSON, or the cluster cannot be reached.
 pub(in crate::commands) fn run(arguments: &ForkArguments) -> anyhow::Result<()> {
     let client = Client::new(&arguments.instance.client);
     let path = format!("{}/fork", instance_path(&arguments.instance.instance));
@@ -43,7 +40,7 @@ fn request(arguments: &ForkArguments) -> anyhow::Result<ForkRequest> {
         let (step, message) = parts(text, "STEP=JSON")?;
         let step = step
             .parse()
-            .with_context(|| format!("`{step}` is no step"))?;
+            .with_context(|| format!("invalid step number `{step}`"))?;
         Ok((step, message))
     });
     Ok(ForkRequest {
@@ -67,12 +64,13 @@ fn request(arguments: &ForkArguments) -> anyhow::Result<ForkRequest> {
 
 fn parts(text: &str, form: &str) -> anyhow::Result<(String, JsonText)> {
     let parts = text.split_once('=');
-    let (name, value) = parts.with_context(|| format!("write {form}, not `{text}`"))?;
+    let (name, value) =
+        parts.with_context(|| format!("invalid value `{text}`; expected {form}"))?;
     Ok((name.to_owned(), json(value)?))
 }
 
 fn json(text: &str) -> anyhow::Result<JsonText> {
-    JsonText::parse(text).with_context(|| format!("`{text}` is no JSON"))
+    JsonText::parse(text).with_context(|| format!("`{text}` is not valid JSON"))
 }
 
 fn say(view: &ForkView) {
@@ -81,13 +79,13 @@ fn say(view: &ForkView) {
         false => "",
     };
     output::line(&format!(
-        "messages after step {} that are the same: {all}{}",
+        "unchanged messages after step {}: {all}{}",
         view.step, view.same
     ));
     for (title, sent) in [
-        ("then", &view.then),
-        ("now", &view.now),
-        ("nobody answers", &view.unanswered),
+        ("original", &view.then),
+        ("fork", &view.now),
+        ("unanswered", &view.unanswered),
     ] {
         let rows = sent.iter().take(SHOWN).map(row);
         if !sent.is_empty() {
@@ -96,7 +94,7 @@ fn say(view: &ForkView) {
         }
         if sent.len() > SHOWN {
             output::line(&format!(
-                "… and {} more: --output json has all",
+                "… and {} more; `--output json` shows all",
                 sent.len() - SHOWN
             ));
         }
@@ -106,13 +104,13 @@ fn say(view: &ForkView) {
         .iter()
         .map(|one| vec![one.instance.clone(), one.status.clone(), changes_of(one)]);
     output::line("");
-    output::table(&["instance", "status", "state then → now"], rows);
+    output::table(&["instance", "status", "original → fork"], rows);
     for warning in &view.warnings {
         eprintln!("warning: {warning}");
     }
 }
 
-/// How the state, status and result of an instance differ from the real ones.
+/// Describes how a forked instance's state, status and result differ from the original.
 fn changes_of(one: &ForkedView) -> String {
     let mut parts = vec![changes::between(Some(&one.then), Some(&one.now))];
     let (then, now) = (one.result_then.as_slice(), one.result.as_slice());

@@ -1,5 +1,5 @@
-//! Commands about the past of workers: what they were, why, and what else might have become of them. All ask a node, which
-//! computes it from history.
+//! Commands that replay history: `replay`, `verify`, `debug`, `fork`, `query` and `record`. A node does the
+//! computation.
 
 mod changes;
 pub(super) mod debug;

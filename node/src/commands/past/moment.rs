@@ -1,13 +1,10 @@
-//! Moments as people type them, in the form that the cluster takes.
+//! Converts `WHEN` arguments into the form that the API expects.
 
 use api::Problem;
 
 use crate::calendar;
 
-/// A step, `-3`, a message id, a time such as `2026-03-02T14:03:05Z`, or how long ago, such as `10m`.
-///
-/// # Errors
-/// It is a time that cannot be read.
+/// Parses a step (`41`, `-3`), message id, timestamp or duration ago. Times become `@MILLISECONDS`.
 pub(super) fn meant(text: &str) -> anyhow::Result<String> {
     if vm::duration_ms(text).is_some() || text.contains(':') {
         return Ok(format!("@{}", calendar::meant_ms(text)?));
@@ -17,15 +14,10 @@ pub(super) fn meant(text: &str) -> anyhow::Result<String> {
     if is_step || text.parse::<transport::MessageId>().is_ok() {
         return Ok(text.to_owned());
     }
-    let what = format!("`{text}` is no moment");
-    let problem = Problem::new(
-        400,
-        "E-bad-request",
-        "the request cannot be carried out",
-        what,
-    );
-    let hint = "give a step (41), steps before the last (-3), a time (2026-03-02T14:03:05Z), how long ago (10m), or the id of \
-                a message";
+    let what = format!("`{text}` is not a step, time or message id");
+    let problem = Problem::new(400, "E-bad-request", "invalid request", what);
+    let hint = "expected a step (41), steps before the last (-3), a timestamp (2026-03-02T14:03:05Z), a duration \
+                ago (10m), or a message id";
     Err(anyhow::Error::new(problem.with_hint(hint)))
 }
 

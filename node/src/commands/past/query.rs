@@ -1,4 +1,4 @@
-//! `troupe query`: instances whose state an expression chooses, of as many as there are, now or at a moment.
+//! `troupe query`: filters, groups or ranks the instances of a worker by their current or past state.
 
 use std::collections::BTreeMap;
 
@@ -13,12 +13,12 @@ use crate::calendar::meant_ms;
 use crate::client::{Client, segment};
 use crate::output;
 
-/// Rows that are asked for at a time.
+/// The number of rows per request.
 const PAGE: usize = 1000;
-/// Letters of a value in the table.
+/// The maximum length of a value, in characters.
 const SHOWN: usize = 120;
 
-/// What all pages have together.
+/// The results of all pages.
 #[derive(Default, Serialize)]
 struct Found {
     looked_at: u64,
@@ -32,10 +32,7 @@ struct Found {
     is_whole: bool,
 }
 
-/// Looks through the instances of a worker.
-///
-/// # Errors
-/// There is no such worker, an expression is none or always throws, or the cluster cannot be reached.
+/// Runs the query. Fails if an expression is invalid or throws for every instance.
 pub(in crate::commands) fn run(arguments: &QueryArguments) -> anyhow::Result<()> {
     let client = Client::new(&arguments.client);
     let path = format!("/workers/{}/query", segment(&arguments.name));
@@ -65,7 +62,7 @@ pub(in crate::commands) fn run(arguments: &QueryArguments) -> anyhow::Result<()>
     bar.finish_and_clear();
     if found.threw > 0 && found.threw == found.looked_at {
         bail!(
-            "the expression throws for each instance: {}",
+            "the expression threw for every instance: {}",
             found.threw_first.unwrap_or_default()
         );
     }
@@ -78,7 +75,7 @@ pub(in crate::commands) fn run(arguments: &QueryArguments) -> anyhow::Result<()>
 
 fn request(arguments: &QueryArguments) -> anyhow::Result<QueryRequest> {
     if most(arguments).is_none() && !arguments.top.is_empty() {
-        bail!("`--top` needs a number before the expression: --top 10 s.balance");
+        bail!("`--top` needs a number before the expression, as in --top 10 s.balance");
     }
     let function = |text: &Option<String>| text.as_deref().map(function);
     Ok(QueryRequest {
@@ -128,7 +125,7 @@ impl Found {
             output::table(&["instances", "value"], rows);
             if self.groups.len() > arguments.limit {
                 let (shown, all) = (arguments.limit, self.groups.len());
-                eprintln!("{shown} of {all} values are shown, and there are more: --limit");
+                eprintln!("showing {shown} of {all} values; raise --limit for more");
             }
         } else if !arguments.top.is_empty() {
             self.rows.iter().for_each(print);
@@ -136,26 +133,26 @@ impl Found {
         let more = if self.is_whole {
             ""
         } else {
-            ", and there are more: --limit"
+            "; raise --limit for more results"
         };
-        eprintln!("{} instances were looked at{more}", self.looked_at);
+        eprintln!("{} instances scanned{more}", self.looked_at);
         if self.threw > 0 {
             let first = self.threw_first.as_deref().unwrap_or_default();
             eprintln!(
-                "an expression threw for {} of them, first for {first}",
+                "the expression threw for {} of them, first for {first}",
                 self.threw
             );
         }
         if self.gone > 0 {
             eprintln!(
-                "{} cannot be computed: their history of that time is gone",
+                "{} skipped because their history for that time has been pruned",
                 self.gone
             );
         }
     }
 }
 
-/// How many `--top` wants.
+/// Returns the `N` of `--top`.
 fn most(arguments: &QueryArguments) -> Option<usize> {
     arguments.top.first()?.parse().ok()
 }

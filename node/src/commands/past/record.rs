@@ -1,4 +1,4 @@
-//! `troupe record`: a test of what instances were given, beside the scripts that they run.
+//! `troupe record`: generates a regression test from the history of instances.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -12,21 +12,18 @@ use crate::client::{Client, instance, instance_path};
 use crate::output;
 use crate::testing::{self, FileOutcome, Settings};
 
-/// How long the new test may take.
+/// The time limit for the trial run of the new test.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Writes the test and its recording, and runs it once.
-///
-/// # Errors
-/// There is no such instance or moment, the files are there already, or the cluster cannot be reached.
+/// Writes the test and its recording, and runs the test once.
 pub(in crate::commands) fn run(arguments: &RecordArguments) -> anyhow::Result<()> {
     let name = name(arguments);
     let (test, story) = (ending(&name, "test.js"), ending(&name, "story.json"));
     for file in [&test, &story] {
         if file.exists() && !arguments.force {
-            let what = format!("`{}` is not replaced", file.display());
-            let problem = Problem::new(409, "E-file-exists", "there is such a file already", what);
-            let hint = "--force replaces it, and --to NAME chooses another name";
+            let what = format!("`{}` was not overwritten", file.display());
+            let problem = Problem::new(409, "E-file-exists", "the file already exists", what);
+            let hint = "overwrite it with --force, or choose another name with --to NAME";
             return Err(anyhow::Error::new(problem.with_hint(hint)));
         }
     }
@@ -35,7 +32,8 @@ pub(in crate::commands) fn run(arguments: &RecordArguments) -> anyhow::Result<()
     write(&test, &text(arguments, &name))?;
     for child in missing_children(&recording) {
         eprintln!(
-            "warning: the child {child} is not recorded, because its history is gone or you may not read it; its messages are played as inputs"
+            "warning: the child {child} was not recorded because its history has been pruned or you lack \
+             permission to read it; its messages are replayed as inputs"
         );
     }
     let outcome = try_out(&test);
@@ -67,7 +65,7 @@ fn fetch(arguments: &RecordArguments) -> anyhow::Result<JsonText> {
         until: moment(&arguments.until)?,
         hide: arguments.hide.clone(),
     };
-    // Who may read one worker only may record it.
+    // The per-instance route needs read permission for that worker only.
     let path = match (&arguments.instances[..], &arguments.story) {
         ([only], None) => {
             request.instances.clear();
@@ -78,7 +76,7 @@ fn fetch(arguments: &RecordArguments) -> anyhow::Result<JsonText> {
     client.post(&path, &request, None)
 }
 
-/// The children that recorded instances spawned, and that the recording does not have.
+/// Returns the children that recorded instances spawned but that the recording lacks.
 fn missing_children(recording: &JsonText) -> Vec<String> {
     let Ok(recording) = sandbox::recording::read(recording.as_str()) else {
         return Vec::new();
@@ -89,7 +87,7 @@ fn missing_children(recording: &JsonText) -> Vec<String> {
     missing.map(|sent| sent.to.clone()).collect()
 }
 
-/// What the files are called: as asked for, or by the first instance.
+/// Returns the base name of the files, from `--to` or from the first instance.
 fn name(arguments: &RecordArguments) -> PathBuf {
     if let Some(to) = &arguments.to {
         let text = to.to_string_lossy();
@@ -114,19 +112,19 @@ fn ending(name: &Path, end: &str) -> PathBuf {
 fn write(path: &Path, text: &str) -> anyhow::Result<()> {
     if let Some(folder) = path.parent() {
         std::fs::create_dir_all(folder)
-            .with_context(|| format!("cannot make the folder `{}`", folder.display()))?;
+            .with_context(|| format!("cannot create the directory `{}`", folder.display()))?;
     }
     std::fs::write(path, text).with_context(|| format!("cannot write `{}`", path.display()))
 }
 
-/// The test: short, to be gone on with.
+/// Returns the source of the generated test.
 fn text(arguments: &RecordArguments, name: &Path) -> String {
     let name = name.file_name().unwrap_or_default().to_string_lossy();
     let of = match &arguments.story {
-        Some(story) => format!("what the message {story} led to"),
+        Some(story) => format!("replay of message {story} and its effects"),
         None => match &arguments.instances[..] {
-            [only] => format!("what {only} did"),
-            [first, others @ ..] => format!("what {first} and {} others did", others.len()),
+            [only] => format!("replay of {only}"),
+            [first, others @ ..] => format!("replay of {first} and {} others", others.len()),
             [] => String::new(),
         },
     };
@@ -138,7 +136,7 @@ fn text(arguments: &RecordArguments, name: &Path) -> String {
     )
 }
 
-/// Runs the new test with the scripts that stand there.
+/// Runs the new test against the scripts in its directory.
 fn try_out(test: &Path) -> Option<FileOutcome> {
     let settings = Settings::new(None, false, TIMEOUT);
     let mut outcome = None;
@@ -160,7 +158,8 @@ fn say(test: &Path, outcome: Option<&FileOutcome>) {
     let failures = failures.map(|failure| failure.message.clone());
     let why: Vec<String> = outcome.errors.iter().cloned().chain(failures).collect();
     eprintln!(
-        "the test does not pass with the scripts in its folder: import those that were recorded, or see what has changed\n\n{}",
+        "the test fails with the scripts in its directory; import the scripts that were recorded, or review the \
+         differences below\n\n{}",
         why.join("\n\n")
     );
 }

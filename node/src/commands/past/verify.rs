@@ -1,4 +1,4 @@
-//! `troupe verify`: runs the recorded history of instances again, and says where it does not give the same.
+//! `troupe verify`: replays the history of instances and reports differences from the record.
 
 use std::process::ExitCode;
 
@@ -11,10 +11,10 @@ use crate::arguments::{Output, VerifyArguments};
 use crate::client::{Client, instance, instance_path, segment};
 use crate::output;
 
-/// Instances that are listed at a time.
+/// The number of instances per list request.
 const PAGE: usize = 500;
 
-/// What came of it, over all instances.
+/// Totals over all verified instances.
 #[derive(Default, Serialize)]
 struct Sum {
     instances: u64,
@@ -23,14 +23,11 @@ struct Sum {
     begin_later: u64,
     not_kept: u64,
     wrong: Vec<String>,
-    /// Whether `--sample` left instances out.
+    /// Whether `--sample` skipped instances.
     sampled: bool,
 }
 
-/// Verifies instances: 0 where all is as recorded, 1 where something differs or nothing could be run.
-///
-/// # Errors
-/// There is no such instance, or the cluster cannot be reached.
+/// Verifies the instances. The exit code is 1 if anything differs or no turn could be replayed.
 pub(in crate::commands) fn run(arguments: &VerifyArguments) -> anyhow::Result<ExitCode> {
     let client = Client::new(&arguments.client);
     let mut sum = Sum::default();
@@ -42,7 +39,7 @@ pub(in crate::commands) fn run(arguments: &VerifyArguments) -> anyhow::Result<Ex
     }
     bar.finish_and_clear();
     if sum.instances == 0 {
-        bail!("there is no such instance: `troupe list` shows which there are");
+        bail!("no matching instances; see `troupe list`");
     }
     match arguments.client.output {
         Output::Json => output::json(&sum)?,
@@ -58,7 +55,7 @@ pub(in crate::commands) fn run(arguments: &VerifyArguments) -> anyhow::Result<Ex
     })
 }
 
-/// The instances that are meant: those that are named, and all of names without a key.
+/// Expands the arguments into instance addresses. A bare worker name selects all its instances.
 fn addresses(
     client: &Client,
     arguments: &VerifyArguments,
@@ -82,7 +79,7 @@ fn addresses(
     Ok(all)
 }
 
-/// Appends up to `most` instances. Returns whether there are more.
+/// Appends up to `limit` instances. Returns whether there are more.
 fn list(client: &Client, path: &str, most: usize, all: &mut Vec<String>) -> anyhow::Result<bool> {
     let before = all.len();
     let mut cursor = String::new();
@@ -119,7 +116,7 @@ fn verify(client: &Client, address: &str, sum: &mut Sum) -> anyhow::Result<()> {
     match view.is_present {
         Some(true) => sum.states_equal += 1,
         Some(false) => sum.wrong.push(format!(
-            "{address} has another state than its history gives"
+            "the state of {address} differs from its replayed history"
         )),
         None => {}
     }
@@ -138,17 +135,17 @@ fn say(sum: &Sum) {
         counted(sum.states_equal, "state")
     ));
     if sum.sampled {
-        output::line("this is a sample: there are more instances, which were not verified");
+        output::line("only a sample was verified; there are more instances");
     }
     if sum.begin_later > 0 {
         output::line(&format!(
-            "{}: the beginning is no longer kept, and not proved",
+            "{}: only partly verified, because the start of the history has been pruned",
             counted(sum.begin_later, "instance")
         ));
     }
     if sum.not_kept > 0 {
         output::line(&format!(
-            "{}: no step that a replay can begin with is kept",
+            "{}: not verified, because no step to replay from is retained",
             counted(sum.not_kept, "instance")
         ));
     }

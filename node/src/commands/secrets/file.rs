@@ -1,22 +1,22 @@
-//! Adds a token or key to the text of `access.toml`, and leaves everything else in it as people wrote it.
+//! Adds a token or key to the text of `access.toml`, preserving its comments and formatting.
 
 use anyhow::ensure;
 
-/// What a new file begins with.
-const HEAD: &str = "# Who may do what in this cluster. The same file belongs on every node; a change counts within seconds.\n\
-                    # Rights: admin, status, read, send, operate or serve NAMESPACE[/WORKER], deploy NAMESPACE.\n";
+/// The header of a new file.
+const HEAD: &str = "# Clients and their permissions. Keep this file identical on all nodes; changes apply within seconds.\n\
+                    # Permissions: admin, status, read, send, operate or serve NAMESPACE[/WORKER], deploy NAMESPACE.\n";
 
-/// By what a client is known.
+/// The kind of credential that identifies a client.
 #[derive(Clone, Copy)]
 pub(super) enum Proof {
     /// The hash of a token.
     Token,
-    /// A public key of the bus.
+    /// A public key for the bus.
     Key,
 }
 
 impl Proof {
-    /// Its line in the file.
+    /// Returns the name of its TOML field.
     const fn field(self) -> &'static str {
         match self {
             Proof::Token => "token",
@@ -25,10 +25,9 @@ impl Proof {
     }
 }
 
-/// The text with another token or key for a client, who is added where there is none of that name.
+/// Returns `text` with a credential added to the client `name`, creating the client if necessary.
 ///
-/// # Errors
-/// The client is known and further rights were named, or a new one has none.
+/// `may` is required for a new client and rejected for an existing one.
 pub(super) fn with_proof(
     text: &str,
     name: &str,
@@ -39,19 +38,20 @@ pub(super) fn with_proof(
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
     ensure!(
         !name.is_empty() && name.bytes().all(plain),
-        "`{name}`: a client's name has letters, digits, `-` and `_`"
+        "invalid client name `{name}`; use only letters, digits, `-` and `_`"
     );
     let heading = format!("[who.{name}]");
     if text.lines().any(|line| line.trim() == heading) {
         ensure!(
             may.is_empty(),
-            "{name} is known: change `may` in the file, or leave out --may for a further {field}"
+            "the client {name} already exists; omit --may to add another {field}, or edit `may` in the file to \
+             change its permissions"
         );
         return Ok(further(text, &heading, field, value));
     }
     ensure!(
         !may.is_empty(),
-        "{name} is new: say what it may do, as in --may 'send default/Order'"
+        "the new client {name} needs permissions, such as --may 'send default/Order'"
     );
     let rights: Vec<String> = may.iter().map(|right| format!("{right:?}")).collect();
     let head = if text.is_empty() { HEAD } else { text };
@@ -62,7 +62,7 @@ pub(super) fn with_proof(
     ))
 }
 
-/// Adds a value to those of a client, whose old one holds until somebody removes it.
+/// Adds a credential to an existing client. Its old credentials stay valid until they are removed from the file.
 fn further(text: &str, heading: &str, field: &str, value: &str) -> String {
     let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
     let start = lines.iter().position(|line| line.trim() == heading);
@@ -81,7 +81,7 @@ fn further(text: &str, heading: &str, field: &str, value: &str) -> String {
     lines.join("\n") + "\n"
 }
 
-/// The values of a line, without brackets around them.
+/// Strips the brackets and trailing comma from a TOML value.
 fn listed(values: &str) -> &str {
     let values = values.trim().trim_start_matches('[').trim_end_matches(']');
     values.trim().trim_end_matches(',')
@@ -111,7 +111,8 @@ mod tests {
         let one = token("", "ann", "blake3:1", &["admin".to_owned()]).unwrap();
         let two = token(&one, "shop", "blake3:2", &may).unwrap();
         assert!(
-            two.contains("# Who may do what") && two.contains("[who.ann]\ntoken = \"blake3:1\"\n")
+            two.contains("# Clients and their permissions")
+                && two.contains("[who.ann]\ntoken = \"blake3:1\"\n")
         );
         let three = token(&two, "shop", "blake3:3", &[]).unwrap();
         assert!(

@@ -1,4 +1,4 @@
-//! `troupe secrets`: makes a node's folder of secrets, tokens and keys of clients, and the users of the bus.
+//! `troupe secrets`: creates the secrets directory, client tokens, bus keys and the NATS user configuration.
 
 mod file;
 mod nats;
@@ -15,10 +15,7 @@ use server::secrets::BUS_KEY;
 use crate::arguments::SecretsCommand;
 use crate::output;
 
-/// Carries out one of its commands. A token is printed once, and kept as a hash only.
-///
-/// # Errors
-/// The folder cannot be written, or the file in it has a mistake.
+/// Runs the subcommand. A token is printed once, and only its hash is stored.
 pub(super) fn run(command: &SecretsCommand) -> anyhow::Result<()> {
     match command {
         SecretsCommand::New { folder, admin } => {
@@ -26,7 +23,7 @@ pub(super) fn run(command: &SecretsCommand) -> anyhow::Result<()> {
             let path = folder.join(FILE);
             ensure!(
                 !path.exists(),
-                "`{}` is there already: `troupe secrets token` adds a client to it",
+                "`{}` already exists; add a client to it with `troupe secrets token`",
                 path.display()
             );
             add_nodes(folder)?;
@@ -37,8 +34,8 @@ pub(super) fn run(command: &SecretsCommand) -> anyhow::Result<()> {
             let seed = add_key(folder, name, may)?;
             output::line(&seed);
             eprintln!(
-                "this is {name}'s key for the bus, and it is shown this once: keep it in a file. The server of the bus knows it \
-                 once it has what `troupe secrets nats` prints"
+                "this is the bus key of {name}, and it will not be shown again; save it in a file, then update \
+                 the NATS server with the output of `troupe secrets nats`"
             );
             Ok(())
         }
@@ -50,7 +47,7 @@ pub(super) fn run(command: &SecretsCommand) -> anyhow::Result<()> {
     }
 }
 
-/// Makes the key by which all nodes connect to the bus.
+/// Creates the bus key that all nodes share.
 fn add_nodes(folder: &Path) -> anyhow::Result<()> {
     let path = folder.join(BUS_KEY);
     let seed = add_key(folder, "nodes", &["node".to_owned()])?;
@@ -67,15 +64,16 @@ fn add_token(folder: &Path, name: &str, may: &[String]) -> anyhow::Result<()> {
     )?;
     output::line(&token);
     eprintln!(
-        "this is {name}'s token, and it is shown this once: keep it in a file, and name the file in TROUPE_TOKEN_FILE"
+        "this is the token of {name}, and it will not be shown again; save it in a file and set TROUPE_TOKEN_FILE \
+         to its path"
     );
     Ok(())
 }
 
-/// Gives the seed of the new key.
+/// Creates a bus key and returns its seed.
 fn add_key(folder: &Path, name: &str, may: &[String]) -> anyhow::Result<String> {
     let key = KeyPair::new_user();
-    let seed = key.seed().context("cannot make a key")?;
+    let seed = key.seed().context("cannot generate a key")?;
     add(folder, name, (Proof::Key, &key.public_key()), may)?;
     Ok(seed)
 }
@@ -83,11 +81,12 @@ fn add_key(folder: &Path, name: &str, may: &[String]) -> anyhow::Result<String> 
 fn add(folder: &Path, name: &str, proof: (Proof, &str), may: &[String]) -> anyhow::Result<()> {
     let path = folder.join(FILE);
     let after = file::with_proof(&text(folder)?, name, proof, may)?;
-    Rules::read(&after).with_context(|| format!("`{}` would have a mistake", path.display()))?;
+    Rules::read(&after)
+        .with_context(|| format!("this change would make `{}` invalid", path.display()))?;
     write(&path, &after).with_context(|| format!("cannot write `{}`", path.display()))
 }
 
-/// The text of the rules; empty where there are none yet.
+/// Reads the access rules, or returns an empty string if the file does not exist.
 fn text(folder: &Path) -> anyhow::Result<String> {
     let path = folder.join(FILE);
     match text_file::read(&path) {
@@ -96,9 +95,9 @@ fn text(folder: &Path) -> anyhow::Result<String> {
     }
 }
 
-/// Replaces the file in one step: a node that reads it meanwhile sees the old one or the new one.
+/// Replaces a file atomically, since running nodes may read it at any time.
 fn write(path: &Path, text: &str) -> anyhow::Result<()> {
-    let folder = path.parent().context("it has no folder")?;
+    let folder = path.parent().context("the path has no parent directory")?;
     let mut file = tempfile::NamedTempFile::new_in(folder)?;
     file.write_all(text.as_bytes())?;
     file.as_file().sync_all()?;
@@ -112,5 +111,5 @@ fn make_private(folder: &Path) -> anyhow::Result<()> {
     #[cfg(unix)]
     std::os::unix::fs::DirBuilderExt::mode(&mut made, 0o700);
     made.create(folder)
-        .with_context(|| format!("cannot make `{}`", folder.display()))
+        .with_context(|| format!("cannot create `{}`", folder.display()))
 }

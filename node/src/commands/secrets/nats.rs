@@ -1,7 +1,7 @@
-//! `troupe secrets nats`: the users of a NATS server and what each may do, as its configuration has them.
+//! `troupe secrets nats`: generates the `authorization` section of a NATS server's configuration from `access.toml`.
 //!
-//! Before it: the rights in `access.toml`. After it: `nats-server --config`. Guarantees: every user has both lists, since the
-//! server takes a missing one for all subjects. Leaves to others: what a right means on the bus (`server::access`).
+//! Every user gets both a publish and a subscribe list, because the server treats a missing list as allowing all
+//! subjects.
 
 use std::collections::BTreeSet;
 
@@ -9,25 +9,22 @@ use anyhow::ensure;
 use server::access::{BusUser, Rules};
 use transport::ClusterName;
 
-/// The text of the configuration.
-///
-/// # Errors
-/// No client has a key.
+/// Returns the configuration. Fails if no client has a bus key.
 pub(super) fn configuration(rules: &Rules, cluster: &str) -> anyhow::Result<String> {
     let users = rules.bus_users(&ClusterName::new(cluster)?);
     ensure!(
         !users.is_empty(),
-        "nobody has a key for the bus: `troupe secrets key DIR nodes --may node` makes that of the nodes"
+        "no client has a bus key; create one for the nodes with `troupe secrets key DIR nodes --may node`"
     );
     let users: String = users.iter().map(user).collect();
     Ok(format!(
-        "# Who may do what on the bus of the cluster `{cluster}`. After a change of access.toml, make this file again with\n\
-         # `troupe secrets nats DIR --cluster {cluster}`, and have the server read it: `nats-server --signal reload`.\n\
+        "# Bus permissions for the cluster `{cluster}`. After changing access.toml, regenerate this file with\n\
+         # `troupe secrets nats DIR --cluster {cluster}`, then run `nats-server --signal reload`.\n\
          authorization {{\n  users: [\n{users}  ]\n}}\n"
     ))
 }
 
-/// One user for each of a client's keys.
+/// Returns one NATS user for each key of a client.
 fn user(user: &BusUser) -> String {
     let (publish, subscribe) = (permission(&user.publish), permission(&user.subscribe));
     let users = user.keys.iter().map(|key| {
@@ -39,7 +36,7 @@ fn user(user: &BusUser) -> String {
     users.collect()
 }
 
-/// An empty list would allow everything.
+/// Formats a subject list. An empty one becomes a deny rule, because an empty allow list would allow everything.
 fn permission(subjects: &BTreeSet<String>) -> String {
     if subjects.is_empty() {
         return "{ deny: [\">\"] }".to_owned();

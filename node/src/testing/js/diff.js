@@ -1,11 +1,11 @@
-// What differs between two lists of lines: the lines of a longest common subsequence stay.
+// A line diff based on the longest common subsequence.
 
 import { lines } from "troupe:format";
 
 const CONTEXT = 3;
 const CELLS_MAX = 4_000_000;
 
-/** The differences between two values as text, or nothing where both look alike. */
+/** Returns the diff of two values, which is empty if they print the same. */
 export function diff(received, expected) {
   const marked = merge(lines(expected), lines(received));
   const changed = marked.map(line => line[0] !== " ");
@@ -44,7 +44,7 @@ function middle(before, after) {
   const removed = line => `- ${line}`;
   const added = line => `+ ${line}`;
   if (before.length * after.length > CELLS_MAX) return [...before.map(removed), ...after.map(added)];
-  // common[i][j]: the length of the longest common subsequence of what is behind i and j.
+  // common[i][j] is the length of the longest common subsequence of the suffixes at i and j.
   const common = Array.from({ length: before.length + 1 }, () => new Uint32Array(after.length + 1));
   for (let i = before.length - 1; i >= 0; i -= 1) {
     for (let j = after.length - 1; j >= 0; j -= 1) {

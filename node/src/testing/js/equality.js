@@ -1,6 +1,6 @@
-// When two values are equal, and when one holds another.
+// Deep equality and partial matching.
 
-/** What stands for many values inside an expected one: `expect.any(Number)`. */
+/** A matcher inside an expected value, such as `expect.any(Number)`. */
 export class Asymmetric {
   constructor(describe, matches) {
     this.asymmetric = true;
@@ -9,12 +9,12 @@ export class Asymmetric {
   }
 }
 
-/** Equal in structure. Properties that are `undefined` count as absent unless `strict`. */
+/** Compares deeply. Properties that are `undefined` count as absent unless `strict` is set. */
 export function equals(received, expected, { strict = false } = {}) {
   return compare(received, expected, { strict, partial: false }, []);
 }
 
-/** Whether `received` has all that `expected` has, at every depth; lists have to be as long. */
+/** Returns whether `received` has all properties of `expected`, recursively. Arrays must have equal lengths. */
 export function holds(received, expected) {
   return compare(received, expected, { strict: false, partial: true }, []);
 }
@@ -23,7 +23,7 @@ function compare(received, expected, how, open) {
   if (expected instanceof Asymmetric) return expected.matches(received, (a, b) => compare(a, b, { ...how, partial: false }, open));
   if (Object.is(received, expected)) return true;
   if (!isObject(received) || !isObject(expected)) return false;
-  // A value that contains itself equals another that does so in the same place.
+  // Two cyclic values are equal if their cycles close at the same position.
   if (open.some(([left, right]) => left === received && right === expected)) return true;
   const inside = [...open, [received, expected]];
   const kind = kindOf(expected);

@@ -1,5 +1,5 @@
-// `expect(value)` and its matchers. A matcher that fails throws an `AssertionError` whose message says what
-// was expected, what came, and where they differ.
+// `expect(value)` and its matchers. A failing matcher throws an `AssertionError` with the expected value, the
+// received value and their difference.
 
 import { diff } from "troupe:diff";
 import { Asymmetric, equals, holds } from "troupe:equality";
@@ -13,7 +13,7 @@ export class AssertionError extends Error {
   }
 }
 
-// Each gives whether it holds, and functions that explain, for when it should and when it should not.
+// Each matcher returns its result, and functions that build the failure message with and without `.not`.
 const MATCHERS = {
   toBe(received, expected) {
     const alike = () => (equals(received, expected) ? "they are equal, but not the same object: use `toEqual`" : both(received, expected));
@@ -28,7 +28,7 @@ const MATCHERS = {
   toContain(received, item) {
     const found = typeof received === "string" ? received.includes(item) : [...iterable(received, "toContain")].includes(item);
     const hint = () => (typeof received !== "string" && [...received].some(each => equals(each, item))
-      ? "\nan equal item is there, but not the same: use `toContainEqual`" : "");
+      ? "\nthe list has an equal item, but not the same object: use `toContainEqual`" : "");
     return verdict(found, () => contained(received, item) + hint(), () => contained(received, item));
   },
   toContainEqual(received, item) {
@@ -84,17 +84,17 @@ const MATCHERS = {
     return verdict(held, explain, explain);
   },
   toEndAsRecorded(received) {
-    if (!(received instanceof Played)) throw new AssertionError("`toEndAsRecorded` needs what `await play(story)` gives");
+    if (!(received instanceof Played)) throw new AssertionError("`toEndAsRecorded` needs the result of `await play(story)`");
     const difference = Played.difference(received);
     const explain = () => {
       const { what, recorded, now } = difference;
       return `${what}\n\n${"recorded" in difference && "now" in difference ? both(now, recorded) : show(recorded ?? now)}`;
     };
-    return verdict(difference === undefined, explain, () => "the scripts do what was recorded");
+    return verdict(difference === undefined, explain, () => "the scripts behave as recorded");
   },
   toSurvive(received, story, words) {
     const against = survive(received, story, words);
-    return verdict(against.length === 0, () => against.join("\n\n"), () => "the recorded instances take the script at all their waits");
+    return verdict(against.length === 0, () => against.join("\n\n"), () => "the recorded instances can migrate to the script at every wait");
   },
   toMatch(received, pattern) {
     if (typeof received !== "string") throw new AssertionError(`\`toMatch\` needs a string, got ${show(received)}`);
@@ -106,7 +106,7 @@ const MATCHERS = {
 
 const KNOWN = refusing("`expect(…)`", () => [...Object.keys(MATCHERS), "not", "resolves", "rejects"]);
 
-/** What was thrown, or that nothing was. */
+/** The outcome of a call that may have thrown. */
 class Thrown {
   constructor(happened, error) {
     this.happened = happened;
@@ -156,7 +156,7 @@ function rejected(received, negated) {
     matchers[name] = async (...args) => {
       const promise = typeof received === "function" ? received() : received;
       const thrown = await promise.then(() => new Thrown(false), error => new Thrown(true, error));
-      if (!thrown.happened && name !== "toThrow") throw new AssertionError("the promise was expected to be rejected, and was fulfilled");
+      if (!thrown.happened && name !== "toThrow") throw new AssertionError("expected the promise to be rejected, but it was fulfilled");
       return check(name, matcher(name === "toThrow" ? thrown : thrown.error, ...args), negated, `.rejects${negated ? ".not" : ""}`, args);
     };
   }
@@ -185,7 +185,7 @@ function both(received, expected) {
   return `expected: ${show(expected)}\nreceived: ${show(received)}`;
 }
 
-// What of a value is compared with an expected part of it.
+// Returns the part of a value that a partial expectation is compared with.
 function part(received, expected) {
   if (!isObject(received) || !isObject(expected) || expected instanceof Asymmetric) return received;
   if (Array.isArray(received) && Array.isArray(expected)) return received.map((item, at) => part(item, expected[at]));

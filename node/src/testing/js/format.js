@@ -1,16 +1,15 @@
-// Values as text for people: as a literal of JavaScript where there is one, one line for each part where
-// it does not fit a line.
+// Formats values for messages, as JavaScript literals where possible.
 
 const WIDTH = 72;
 const INDENT = "  ";
 
-/** The value on one line where it fits, else on several. */
+/** Formats a value on one line if it fits, otherwise on several. */
 export function show(value) {
   const line = oneLine(value);
   return line.length <= WIDTH ? line : lines(value).join("\n");
 }
 
-/** The value as lines, one for each part: what differs between two values are lines, then. */
+/** Formats a value with one line per item or property, for diffing. */
 export function lines(value) {
   return many(value, "", []);
 }
@@ -19,7 +18,7 @@ function oneLine(value) {
   return many(value, undefined, []).join(" ").replace(/([[({]) (?=[\])}])/g, "$1").replace(/,( [\]})])/g, "$1");
 }
 
-// With `indent` undefined: the pieces of one line.
+// If `indent` is undefined, returns the pieces of a single line.
 function many(value, indent, seen) {
   if (value === null || (typeof value !== "object" && typeof value !== "function")) return [scalar(value)];
   if (seen.includes(value)) return ["[circular]"];

@@ -1,4 +1,4 @@
-// What the runner loads first: the globals of a test file.
+// The first module that the runner loads. It defines the globals of a test file.
 
 import { expect } from "troupe:expect";
 import { show } from "troupe:format";
@@ -14,7 +14,7 @@ delete globalThis.__log;
 
 const print = (...values) => log(values.map(value => (typeof value === "string" ? value : show(value))).join(" "));
 const noTimers = name => () => {
-  throw new Error(`there is no \`${name}\` in a test: time passes only by \`worker.advance(ms)\``);
+  throw new Error(`\`${name}\` is not available in tests; advance time with \`worker.advance(ms)\``);
 };
 Object.assign(globalThis, {
   test, it: test, describe, beforeAll, beforeEach, afterEach, afterAll, expect, play,

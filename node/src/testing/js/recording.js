@@ -1,5 +1,5 @@
-// Recordings of workers in a cluster, played by the scripts under test. What they do is done in Rust
-// (`sandbox::recording`); here are the names that tests use, and the answers that a test adds.
+// The test API for replaying recordings on the scripts under test. The replay itself runs in Rust
+// (`sandbox::recording`).
 
 import { show } from "troupe:format";
 import { strict } from "troupe:names";
@@ -9,7 +9,7 @@ import { scriptOf } from "troupe:worker";
 const native = globalThis.__recordings;
 delete globalThis.__recordings;
 
-/** An instance at the end of a recording. */
+/** An instance at the end of a replay. */
 class PlayedWorker {
   #standing;
 
@@ -39,7 +39,7 @@ class PlayedWorker {
   }
 }
 
-/** What came of a recording. */
+/** The outcome of a replay. */
 export class Played {
   #instances;
   #difference;
@@ -54,16 +54,16 @@ export class Played {
     return this.emitted.map(each => each.message);
   }
 
-  /** A recorded instance, by `NAME/KEY`, or by `NAME` where there is one only. */
+  /** Returns a recorded instance by `NAME/KEY`, or by `NAME` if that is unambiguous. */
   worker(of) {
     const text = addressText(of);
     const found = this.#instances.filter(({ address }) => address === text || address.split("/")[0] === text);
     if (found.length === 1) return new PlayedWorker(found[0]);
     const known = this.#instances.map(({ address }) => address).join(", ");
-    throw new Error(`${show(text)} ${found.length === 0 ? "was not recorded" : "may be several instances"}: there are ${known}`);
+    throw new Error(`${show(text)} ${found.length === 0 ? "was not recorded" : "is ambiguous"}; the recording has ${known}`);
   }
 
-  /** Where the scripts first do something else than what was recorded. */
+  /** The first difference from the recording. */
   static difference(run) {
     return run.#difference;
   }
@@ -72,7 +72,7 @@ export class Played {
 strict(PlayedWorker, "a recorded worker");
 strict(Played, "a played recording", ["emitted"]);
 
-/** Gives the recorded workers again what they were given. */
+/** Replays the recorded inputs on the scripts under test. */
 export async function play(story, { answer = {} } = {}) {
   const id = native.play(recorded(story, "play"));
   for (;;) {
@@ -85,20 +85,20 @@ export async function play(story, { answer = {} } = {}) {
   }
 }
 
-/** Moves recorded instances to the script under test, at each of their waits. What speaks against it, as texts. */
+/** Migrates the recorded instances to the script under test at each of their waits, and returns the problems. */
 export function survive(made, story, { accept = [], place = [] } = {}) {
   const owner = scriptOf(made);
-  if (owner === undefined) throw new TypeError(`\`toSurvive\` is about a worker, as in \`expect(Order).toSurvive(story)\`, got ${show(made)}`);
+  if (owner === undefined) throw new TypeError(`\`toSurvive\` needs a worker, as in \`expect(Order).toSurvive(story)\`, got ${show(made)}`);
   return native.survive(recorded(story, "toSurvive"), owner.script, owner.name, [accept].flat(), [place].flat());
 }
 
 function recorded(story, name) {
-  if (story === null || typeof story !== "object") throw new TypeError(`\`${name}\` needs a recording that was imported, got ${show(story)}`);
+  if (story === null || typeof story !== "object") throw new TypeError(`\`${name}\` needs an imported recording, got ${show(story)}`);
   return JSON.stringify(story);
 }
 
 function unanswered({ difference }, { from, to, message }) {
   const name = to.split("/")[0];
-  return `${from} asks ${to} ${show(message)}, and nobody had asked that when this was recorded\n`
-    + `${difference.what}\nanswer it by \`play(story, { answer: { ${name}: request => … } })\``;
+  return `${from} called ${to} with ${show(message)}, but the recording has no such request\n`
+    + `${difference.what}\nprovide a reply with \`play(story, { answer: { ${name}: request => … } })\``;
 }

@@ -1,5 +1,4 @@
-// What a service of a test can say besides an answer: an error, as services on the bus and over HTTP report it, or that
-// it works on the request. `worker.js` hands it to the worker under test.
+// The responses of a mock service other than a reply: an error, or a report that the request is in progress.
 
 import { show } from "troupe:format";
 
@@ -14,13 +13,13 @@ export class Refusal {
 
 export class Work {
   constructor(time, progress) {
-    if (typeof time !== "string") throw new TypeError(`\`working\` needs a time such as "30s", got ${show(time)}`);
+    if (typeof time !== "string") throw new TypeError(`\`working\` needs a duration such as "30s", got ${show(time)}`);
     Object.assign(this, { time, progress });
   }
 }
 
-/** An error of the service: `refuse(404, "gone")`. */
+/** Returns a service error: `refuse(404, "gone")`. */
 export const refuse = (status, message, body) => new Refusal(status, message, body);
 
-/** The service has taken the request, and is not asked again for so long: `working("30s", { percent: 10 })`. */
+/** Reports that the request is in progress, so that it is not retried for `time`: `working("30s", { percent: 10 })`. */
 export const working = (time, progress) => new Work(time, progress);

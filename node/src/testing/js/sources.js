@@ -1,17 +1,17 @@
-// The sources that a test can set, written as scripts write them: `stateOf(…)`, `Name(…)` of a reactive
-// function, `effect(…)`, and `clock(…)`, which no test sets. What they hold is read by `sandbox::testing`.
+// The reactive sources that a test can set, written as in scripts: `stateOf(…)`, a reactive function's `Name(…)` and
+// `effect(…)`. `clock(…)` is recognized but cannot be set.
 
 import { show } from "troupe:format";
 
-/** The address of a worker or service by name, or of its instance with a key. */
+/** Returns the address of a worker or service, or of one instance if a key is given. */
 export const worker = (name, key) => ({ $address: key === undefined ? nameText(name) : `${nameText(name)}/${key}` });
 
 const nameText = name => name?.$address ?? `${name}`;
 
-/** The text of an address: of a text, of `worker(…)`, or of the name of a service as scripts write it. */
+/** Converts a string, a `worker(…)` or a service name to an address string. */
 export function addressText(of) {
   const address = typeof of === "string" ? of : of?.$address;
-  if (typeof address !== "string") throw new TypeError(`${show(of)} is no address: write \`"Name/key"\`, or \`worker("Name", key)\``);
+  if (typeof address !== "string") throw new TypeError(`${show(of)} is not an address; expected \`"Name/key"\`, or \`worker("Name", key)\``);
   return address;
 }
 
@@ -21,7 +21,7 @@ export const effect = (of, request) => ({ source: "effect", of, request });
 
 export const clock = ms => ({ source: "clock", ms });
 
-/** A reactive function of a script: called with arguments, it is a source. */
+/** Wraps a reactive function, so that calling it returns a source. */
 export function reactiveFunction(name) {
   const source = function (...args) {
     if (new.target) throw new TypeError(`\`${name}\` is a reactive function, not a worker: start a worker that reads it`);
@@ -30,15 +30,15 @@ export function reactiveFunction(name) {
   return Object.defineProperty(source, "$address", { value: name });
 }
 
-/** JSON of a source, or why it is none. */
+/** Serializes a source as JSON, or throws if it is invalid. */
 export function sourceText(source, json) {
   const { source: kind, of } = source ?? {};
   if (kind === "clock") return json({ source: kind, ms: source.ms }, "a clock");
   if (!["state", "result", "effect"].includes(kind)) {
-    throw new TypeError(`${show(source)} is no source: write \`stateOf("Name/key", "state")\`, \`Name(…)\` of a reactive function of the script, or \`effect("Service", request)\``);
+    throw new TypeError(`${show(source)} is not a source; expected \`stateOf("Name/key", "state")\`, \`Name(…)\` of a reactive function of the script, or \`effect("Service", request)\``);
   }
   const address = addressText(of);
-  if (kind === "state" && typeof source.name !== "string") throw new TypeError("`stateOf` needs the name of a state, which `as` gives it");
+  if (kind === "state" && typeof source.name !== "string") throw new TypeError("`stateOf` needs the name of a state, as set by the `as` option");
   const { request } = source;
   return json({ ...source, of: address, ...(kind === "effect" ? { request: request === undefined ? null : request } : {}) }, "a source");
 }

@@ -1,4 +1,4 @@
-// `test`, `describe` and hooks: the tests of a file in the order of its text, and how one of them runs.
+// `test`, `describe` and hooks: collects the tests of a file in source order and runs them.
 
 import { show } from "troupe:format";
 import { refusing } from "troupe:names";
@@ -13,13 +13,13 @@ function block(name, parent, mode) {
 }
 
 function add(name, body, mode) {
-  if (!open) throw new Error("`test` stands inside another test: tests are declared while the file is read");
+  if (!open) throw new Error("`test` cannot be called inside another test; declare tests at the top level or in `describe`");
   if (mode !== "todo" && typeof body !== "function") throw new TypeError(`the test ${show(name)} has no function`);
   tests.push({ name: String(name), body, mode, block: current, stack: new Error().stack });
 }
 
 function group(name, body, mode) {
-  if (!open) throw new Error("`describe` stands inside a test: blocks are declared while the file is read");
+  if (!open) throw new Error("`describe` cannot be called inside a test; declare blocks at the top level or in `describe`");
   if (typeof body !== "function") throw new TypeError(`the block ${show(name)} has no function`);
   const before = current;
   current = block(String(name), before, mode);
@@ -31,7 +31,7 @@ function group(name, body, mode) {
   }
 }
 
-/** A function with `.only`, `.skip` and `.each`, and for tests `.todo`. */
+/** Adds `.only`, `.skip` and `.each` to a function, and `.todo` for tests. */
 function declarer(declare, { todo }) {
   const make = mode => {
     const declared = (name, body) => declare(name, body, mode);
@@ -54,7 +54,7 @@ function each([rows], declare) {
   };
 }
 
-// `%s` and kin stand for the values of the row in their order, `%#` for its number, `$name` for a property.
+// `%s` and similar placeholders take the row's values in order; `%#` is the row's index and `$name` a property.
 function title(name, values, at) {
   let next = 0;
   const shown = value => (typeof value === "string" ? value : show(value));
@@ -65,7 +65,7 @@ function title(name, values, at) {
 
 function hook(kind) {
   return body => {
-    if (!open) throw new Error(`\`${kind}\` stands inside a test`);
+    if (!open) throw new Error(`\`${kind}\` cannot be called inside a test`);
     if (typeof body !== "function") throw new TypeError(`\`${kind}\` needs a function`);
     current[kind].push(body);
   };
@@ -84,7 +84,7 @@ function blocksOf(test) {
   return blocks;
 }
 
-/** Ends the reading of the file: its tests, each with its path, its mode and where it stands. */
+/** Ends test declaration, and returns each test's path, mode and stack. */
 export function close() {
   open = false;
   const only = test => test.mode === "only" || blocksOf(test).some(each => each.mode === "only");
@@ -96,12 +96,12 @@ export function close() {
   });
 }
 
-/** Says which tests will run, so that `afterAll` follows the last of its block. */
+/** Records which tests will run, so that `afterAll` runs after the last test of its block. */
 export function choose(indices) {
   for (const index of indices) for (const each of blocksOf(tests[index])) each.left += 1;
 }
 
-/** Runs one test with its hooks. The first error counts; the hooks behind it run all the same. */
+/** Runs one test with its hooks. The first error is reported, and later hooks still run. */
 export async function run(index) {
   const test = tests[index];
   const blocks = blocksOf(test);

@@ -1,5 +1,4 @@
-// The workers under test, as classes. What they do is done in Rust (`sandbox::testing`); here are the names that
-// tests use, and the services that answer calls.
+// The classes through which tests control workers and mock services. The workers run in Rust (`sandbox::testing`).
 
 import { show } from "troupe:format";
 import { strict } from "troupe:names";
@@ -19,16 +18,16 @@ class WorkerUnderTest {
 
   constructor(script, name, options = {}) {
     for (const option of Object.keys(options)) {
-      if (!OPTIONS.includes(option)) throw new TypeError(`\`${option}\` is no option of a worker under test: there are ${OPTIONS.join(", ")}`);
+      if (!OPTIONS.includes(option)) throw new TypeError(`unknown option \`${option}\` for a worker under test; expected one of ${OPTIONS.join(", ")}`);
     }
     const now = options.now === undefined ? undefined : new Date(options.now).getTime();
-    if (Number.isNaN(now)) throw new TypeError(`\`now\` is no time: ${show(options.now)}`);
+    if (Number.isNaN(now)) throw new TypeError(`\`now\` is not a valid time: ${show(options.now)}`);
     const key = options.key === undefined ? undefined : String(options.key);
     const config = options.config === undefined ? undefined : json(options.config, "a config");
     this.#id = native.start(script, name, key, config, options.seed ?? 0, now);
   }
 
-  /** Gives the worker a message. All that follows at this moment has happened when it returns. */
+  /** Sends a message, and returns when all work at the current virtual time is done. */
   processMessage(message, { from } = {}) {
     native.process(this.#id, undefined, sender(from), json(message, "a message"));
     return this.#served();
@@ -39,7 +38,7 @@ class WorkerUnderTest {
     return Promise.resolve();
   }
 
-  /** Asks the worker, as `call` does; its answer, where it has given one by now. */
+  /** Calls the worker, and returns its reply if it has already replied. */
   call(message) {
     const call = native.ask(this.#id, json(message, "a message"));
     this.#serve();
@@ -47,7 +46,7 @@ class WorkerUnderTest {
     return Promise.resolve(answer === undefined ? undefined : JSON.parse(answer));
   }
 
-  /** Lets time pass: timers fire in order, and services answer at the moment of the call. */
+  /** Advances the virtual clock. Timers fire in order, and mock services reply without delay. */
   advance(ms) {
     if (!(Number.isFinite(ms) && ms >= 0)) throw new RangeError(`\`advance\` needs milliseconds, got ${show(ms)}`);
     const end = native.clock(this.#id) + Math.floor(ms);
@@ -63,27 +62,27 @@ class WorkerUnderTest {
     }
   }
 
-  /** Has it undo what its open sagas did, and end. */
+  /** Cancels the worker, which undoes the steps of its open sagas and ends. */
   cancel() {
     native.cancel(this.#id, undefined);
     return this.#served();
   }
 
-  /** Answers the oldest call to a service. */
+  /** Replies to the oldest pending call to a service. */
   reply(service, body) {
     native.reply(this.#id, addressText(service), json(body, "an answer"));
     return this.#served();
   }
 
-  /** Lets a function answer all calls to a service; `undefined` is silence. */
+  /** Mocks a service with a handler. If the handler returns `undefined`, the call stays pending. */
   answer(service, handler) {
-    if (typeof handler !== "function") throw new TypeError("`answer` needs a function from request to answer");
+    if (typeof handler !== "function") throw new TypeError("`answer` needs a function from request to reply");
     this.#services.set(addressText(service), handler);
     this.#offered.clear();
     return this.#served();
   }
 
-  /** Sets what a source says: a value, or an error that its readers are thrown. */
+  /** Sets a source to a value, or to an error that is thrown in its readers. */
   setSource(source, value) {
     const text = sourceText(source, json);
     if (value instanceof Error) native.setSource(this.#id, text, value.name, value.message);
@@ -91,7 +90,7 @@ class WorkerUnderTest {
     return this.#served();
   }
 
-  /** The sources that are read, as a script writes them. */
+  /** The sources currently being read, in script syntax. */
   get sources() {
     return native.sources(this.#id);
   }
@@ -101,7 +100,7 @@ class WorkerUnderTest {
   }
 
   get emitted() {
-    // What a service is told besides is no part of what a message is compared with.
+    // Request metadata must not take part in comparisons of messages.
     return JSON.parse(native.emitted(this.#id)).map(({ key, attempt, ...message }) =>
       Object.defineProperties(message, { key: { value: key }, attempt: { value: attempt } }));
   }
@@ -114,12 +113,12 @@ class WorkerUnderTest {
     return native.state(this.#id, undefined, name);
   }
 
-  /** What a function of the option `query` says of the state. */
+  /** Calls a function of the worker's `query` option. */
   query(name, ...args) {
     return native.query(this.#id, undefined, String(name), json(args, "a list of arguments"));
   }
 
-  /** What it is found by. */
+  /** The instance's labels. */
   get labels() {
     return native.labels(this.#id, undefined);
   }
@@ -171,7 +170,7 @@ class WorkerUnderTest {
       if (next === undefined) return;
       this.#offered.add(attemptOf(next));
       const answer = this.#serviceOf(next)(next.message, { from: next.from, to: next.to, attempt: next.attempt });
-      if (typeof answer?.then === "function") throw new TypeError(`the answer of ${next.to} is a promise: services of a test answer at once`);
+      if (typeof answer?.then === "function") throw new TypeError(`the mock of ${next.to} returned a promise; mock services must reply synchronously`);
       if (answer === undefined) native.leaveOpen(this.#id, next.id, undefined, undefined);
       else if (answer instanceof Work) {
         const progress = answer.progress === undefined ? undefined : json(answer.progress, "progress");
@@ -247,10 +246,10 @@ strict(Child, "a child of a worker under test", ["address", "name"]);
 const classes = new Map();
 const owners = new Map();
 
-/** The script and the name that a class of a worker stands for. */
+/** Returns the script and worker name of a worker class. */
 export const scriptOf = made => owners.get(made);
 
-/** The class of a worker of a script. */
+/** Returns the class for a worker of a script. */
 export function workerClass(script, name) {
   const key = `${script}/${name}`;
   if (!classes.has(key)) {
@@ -270,7 +269,7 @@ export function workerClass(script, name) {
 
 export { reactiveFunction };
 
-/** Makes the workers and reactive functions of the files under test globals. `names`: each with the scripts that have it. */
+/** Defines the workers and reactive functions under test as globals. `names` maps each name to its candidates. */
 export function defineGlobals(names) {
   for (const [name, found] of Object.entries(names)) {
     if (name in globalThis) continue;
@@ -280,22 +279,22 @@ export function defineGlobals(names) {
         const [only] = found;
         if (found.length === 1) return only.reactive ? reactiveFunction(only.name) : workerClass(only.script, only.name);
         const where = found.map(each => `\`${each.name}\` of ${each.file}`).join(", ");
-        throw new ReferenceError(`\`${name}\` is ambiguous: it may be ${where}; import the one that is meant`);
+        throw new ReferenceError(`\`${name}\` is ambiguous: it may be ${where}; import the intended one`);
       },
     });
   }
 }
 
-// The address that a message comes from, where a test says so.
+// Converts the optional sender of a message to an address.
 const sender = from => (from === undefined ? undefined : addressText(from));
 
-// JSON of a message, or why it is none: as the language says of messages.
+// Serializes a message, with the same restrictions as in scripts.
 function json(value, what) {
   if (value === undefined) throw new TypeError(`${what} cannot be undefined: JSON has no such value`);
   return JSON.stringify(value, function (key, shown) {
     const own = this[key];
     const kind = own instanceof Map ? "a Map" : own instanceof Set ? "a Set" : typeof own === "function" ? "a function" : typeof own === "symbol" ? "a symbol" : undefined;
-    if (kind !== undefined) throw new TypeError(`${what} cannot hold ${kind}${key === "" ? "" : ` (at \`${key}\`)`}: only what JSON can say is sent`);
+    if (kind !== undefined) throw new TypeError(`${what} cannot hold ${kind}${key === "" ? "" : ` (at \`${key}\`)`}: only JSON values can be sent`);
     return own instanceof Error ? { name: own.name, message: own.message } : shown;
   });
 }

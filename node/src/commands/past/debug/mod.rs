@@ -1,4 +1,4 @@
-//! `troupe debug`: goes forwards and backwards through what an instance did, into its turns, and to those who caused them.
+//! `troupe debug`: an interactive debugger that steps through an instance's history in both directions.
 
 mod print;
 mod session;
@@ -11,10 +11,7 @@ use crate::output;
 use session::{Session, Shown};
 use words::Word;
 
-/// Runs the words of `--do`, or those that are typed.
-///
-/// # Errors
-/// There is no such instance, or the cluster cannot be reached; with `--do`, what a word cannot do.
+/// Runs the commands of `--do`, stopping at the first error, or else reads commands from standard input.
 pub(in crate::commands) fn run(arguments: &DebugArguments) -> anyhow::Result<()> {
     let mut session = Session::begin(arguments)?;
     let is_json = arguments.instance.client.output == Output::Json;
@@ -37,14 +34,14 @@ pub(in crate::commands) fn run(arguments: &DebugArguments) -> anyhow::Result<()>
     typed(&mut session, is_json)
 }
 
-/// Words from a terminal, or line by line from a program. A mistake ends nothing.
+/// Reads commands from standard input. Errors are printed and do not end the session.
 fn typed(session: &mut Session, is_json: bool) -> anyhow::Result<()> {
     let input = std::io::stdin().lock();
     let is_terminal = std::io::stdin().is_terminal();
     let prompt = |session: &Session| {
         if is_terminal {
             eprint!("{}> ", session.place());
-            // The prompt is a help only.
+            // A prompt that cannot be flushed is not an error.
             drop(std::io::stderr().flush());
         }
     };
@@ -66,7 +63,7 @@ fn typed(session: &mut Session, is_json: bool) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The words of a line; an empty one is a word of its own.
+/// Splits a line into commands. An empty line yields one empty command, which means `next`.
 fn parts_of(line: &str) -> Vec<String> {
     let parts: Vec<String> = words::parts(line).into_iter().map(str::to_owned).collect();
     match parts.is_empty() {

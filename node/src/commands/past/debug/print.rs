@@ -1,14 +1,14 @@
-//! How a stop looks: what came, where in the script, what it changed and sent.
+//! Prints the debugger's current step or script command.
 
 use api::{LineView, StepView};
 
 use crate::commands::past::changes;
 use crate::{calendar, output};
 
-/// Letters of a message on a line.
+/// The maximum length of a message, in characters.
 const SHOWN: usize = 100;
 
-/// A step.
+/// Prints a step: its input, state changes, sent messages and script lines.
 pub(super) fn stop(stop: &StepView) {
     let event = &stop.event;
     output::line(&format!(
@@ -28,7 +28,7 @@ pub(super) fn stop(stop: &StepView) {
         return;
     };
     if let Some(at) = &turn.began_at {
-        row("taken at", &line(at));
+        row("received", &line(at));
     }
     let changed = turn
         .commands
@@ -62,7 +62,7 @@ pub(super) fn stop(stop: &StepView) {
     }
 }
 
-/// A command inside a turn.
+/// Prints the script command at index `at` of the step's turn.
 pub(super) fn command(stop: &StepView, at: usize) {
     let Some(turn) = &stop.turn else { return };
     let Some(command) = turn.commands.get(at) else {

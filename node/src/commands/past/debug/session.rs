@@ -1,4 +1,4 @@
-//! Where a debugger stands, and how each word moves it. Everything comes from the public interface of a node.
+//! Tracks the debugger's position and executes debugger commands through the HTTP API.
 
 use anyhow::{Context, bail, ensure};
 use api::{FoundView, HistoryPage, MessageView, PastPage, StepView, StoryView};
@@ -9,32 +9,32 @@ use crate::client::{Client, instance_path, segment};
 use crate::commands::past::expression::function;
 use crate::commands::past::moment::meant;
 
-/// Steps before the last among which a failure is looked for at the beginning.
+/// The number of recent steps to search for a failure when a session starts.
 const LATELY: u64 = 1000;
 
-/// A debugger at a stop.
+/// A debugger session.
 pub(super) struct Session {
     client: Client,
     stop: StepView,
-    /// The command inside the turn, from 0.
+    /// The index of the current script command, if the debugger has entered the turn.
     inside: Option<usize>,
 }
 
-/// What is to be shown after a word.
+/// The output of a debugger command.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Shown {
-    /// The step.
+    /// The current step.
     Stop,
-    /// A command inside its turn.
+    /// The script command at this index of the turn.
     Command(usize),
-    /// A value.
+    /// The value of an expression.
     Value(String),
-    /// The words.
+    /// The list of debugger commands.
     Help,
 }
 
 impl Session {
-    /// Begins where the arguments say, at the last failure, or at the last step.
+    /// Starts at `--at`, or else at the most recent failure, or else at the last step.
     pub(super) fn begin(arguments: &DebugArguments) -> anyhow::Result<Session> {
         let client = Client::new(&arguments.instance.client);
         let instance = &arguments.instance.instance;
@@ -53,12 +53,12 @@ impl Session {
         })
     }
 
-    /// The step at which it stands.
+    /// Returns the current step.
     pub(super) fn stop(&self) -> &StepView {
         &self.stop
     }
 
-    /// Where it stands, for the prompt.
+    /// Formats the current position for the prompt.
     pub(super) fn place(&self) -> String {
         let inside = self.inside.map(|at| format!(".{}", at + 1));
         let step = self.stop.event.step;
@@ -69,10 +69,7 @@ impl Session {
         )
     }
 
-    /// Does what a word says.
-    ///
-    /// # Errors
-    /// It leads nowhere: the session stays where it is.
+    /// Executes a debugger command. On error, the position is unchanged.
     pub(super) fn go(&mut self, word: &Word) -> anyhow::Result<Shown> {
         match word {
             Word::Next => self.forwards(),
@@ -86,10 +83,7 @@ impl Session {
             Word::Print(expression) => self.print(expression),
             Word::In => self.enter(0),
             Word::Out => {
-                ensure!(
-                    self.inside.take().is_some(),
-                    "this is no place inside a turn"
-                );
+                ensure!(self.inside.take().is_some(), "not inside a turn");
                 Ok(Shown::Stop)
             }
             Word::Here => Ok(self.inside.map_or(Shown::Stop, Shown::Command)),
@@ -102,7 +96,7 @@ impl Session {
             return self.enter(at + 1);
         }
         let step = self.stop.event.step;
-        ensure!(step < self.stop.last, "this is the last step");
+        ensure!(step < self.stop.last, "already at the last step");
         self.to(&(step + 1).to_string())
     }
 
@@ -110,12 +104,12 @@ impl Session {
         if let Some(at) = self.inside {
             ensure!(
                 at > 0,
-                "this is the first command of the turn: `out` leaves it"
+                "already at the first command of the turn; use `out` to leave it"
             );
             return self.enter(at - 1);
         }
         let step = self.stop.event.step;
-        ensure!(step > 1, "this is the first step");
+        ensure!(step > 1, "already at the first step");
         self.to(&(step - 1).to_string())
     }
 
@@ -125,13 +119,13 @@ impl Session {
         ensure!(commands > 0, "no command ran in this step");
         ensure!(
             at < commands,
-            "this is the last command of the turn: `out` leaves it"
+            "already at the last command of the turn; use `out` to leave it"
         );
         self.inside = Some(at);
         Ok(Shown::Command(at))
     }
 
-    /// Goes to a moment of the same instance.
+    /// Moves to another step of the same instance.
     fn to(&mut self, when: &str) -> anyhow::Result<Shown> {
         let instance = self.stop.instance.clone();
         self.stand(&instance, when)
@@ -148,13 +142,13 @@ impl Session {
         match found {
             Some(step) => self.to(&step.to_string()),
             None => bail!(
-                "there is no such step in what is kept of {}",
+                "no matching step in the retained history of {}",
                 self.stop.instance
             ),
         }
     }
 
-    /// Searches until all was looked at, part by part.
+    /// Searches the history page by page and returns the matching step.
     fn search(&self, find: &str, show: &str, to: Option<u64>) -> anyhow::Result<Option<u64>> {
         let base = format!(
             "{}/search?find={find}&show={}",
@@ -183,7 +177,7 @@ impl Session {
         match found {
             Some(step) => self.to(&step.to_string()),
             None => {
-                bail!("`{path}` has no value here, or has had it for as long as history is kept")
+                bail!("`{path}` is undefined here, or has not changed within the retained history")
             }
         }
     }
@@ -194,19 +188,19 @@ impl Session {
             None => None,
         };
         let Some(cause) = cause else {
-            bail!("this came from outside: a client, or a schedule");
+            bail!("this input came from a client or a schedule, not from another step");
         };
         let sender = self.message(&cause)?.applied;
         let sender = sender.and_then(|sender| Some((sender.to, sender.step?)));
         let (instance, step) = sender.with_context(|| {
-            format!("the step that sent this took the message {cause}, which is no longer kept")
+            format!("cannot find the sending step: its input message {cause} has been pruned")
         })?;
         self.stand(&instance, &step.to_string())
     }
 
     fn then(&mut self, number: usize) -> anyhow::Result<Shown> {
         let Some(id) = self.stop.event.id.clone() else {
-            bail!("nothing was sent here");
+            bail!("this step sent no messages");
         };
         let path = format!("/messages/{}/trace", segment(&id));
         let story: StoryView = self.client.get(&path)?;
@@ -217,14 +211,18 @@ impl Session {
         let mut caused: Vec<_> = caused.collect();
         ensure!(
             !caused.is_empty(),
-            "nothing that was sent here has been taken"
+            "no message from this step has been processed"
         );
         let all = caused.len();
-        ensure!(number <= all, "{all} messages were sent here");
+        ensure!(number <= all, "this step sent only {all} messages");
         let message = caused.swap_remove(number - 1);
         match message.step {
             Some(step) => self.stand(&message.to, &step.to_string()),
-            None => bail!("no worker took it: {} is {}", message.to, message.outcome),
+            None => bail!(
+                "no instance processed that message: {} is {}",
+                message.to,
+                message.outcome
+            ),
         }
     }
 
@@ -241,12 +239,12 @@ impl Session {
         );
         let page: PastPage = self.client.get(&path)?;
         let step = page.steps.into_iter().next();
-        let step = step.context("the state of this step is not known")?;
+        let step = step.context("the state at this step is unknown")?;
         match (step.value, step.threw) {
             (Some(value), _) => Ok(Shown::Value(value.to_string())),
-            (None, Some(why)) => bail!("it throws: {why}"),
+            (None, Some(why)) => bail!("the expression threw: {why}"),
             (None, None) => {
-                bail!("nothing runs here, or the beginning of the run is no longer kept")
+                bail!("no state: no run is active at this step, or its start has been pruned")
             }
         }
     }
@@ -260,7 +258,7 @@ fn step(client: &Client, instance: &str, when: &str) -> anyhow::Result<StepView>
     ))
 }
 
-/// The last step that failed, among the last ones.
+/// Returns the most recent failed step within the last `RECENT_STEPS`.
 fn last_failure(client: &Client, instance: &str, last: u64) -> anyhow::Result<Option<u64>> {
     let from = last.saturating_sub(LATELY - 1);
     let path = format!(

@@ -1,57 +1,51 @@
-//! What people type at a stop: one word with what it needs, several behind semicolons.
+//! Parses debugger commands.
 
 use anyhow::bail;
 
-/// A word.
+/// A debugger command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Word {
-    /// To the next step, or inside a turn to the next command.
+    /// Moves to the next step, or to the next script command inside a turn.
     Next,
-    /// One step or command back.
+    /// Moves back one step or script command.
     Back,
-    /// To a moment.
+    /// Moves to a step or time.
     At(String),
-    /// To the first step after which an expression holds.
+    /// Moves to the first step after which an expression is true.
     First(String),
-    /// To the last one.
+    /// Moves to the last step after which an expression is true.
     Last(String),
-    /// To the step that gave a part of the state its present value.
+    /// Moves to the step that last changed a property of the state.
     Changed(String),
-    /// To the step whose turn sent this input, in whatever worker.
+    /// Moves to the step, in any instance, that sent the current input.
     Why,
-    /// To the step that took the Nth message that was sent here.
+    /// Moves to the step that received the Nth message of the current step.
     Then(usize),
     /// Prints the value of an expression.
     Print(String),
-    /// Into the turn, command by command.
+    /// Enters the turn.
     In,
-    /// Out of it.
+    /// Leaves the turn.
     Out,
-    /// Shows the stop again.
+    /// Prints the current position again.
     Here,
-    /// Lists the words.
     Help,
-    /// Ends.
     Quit,
 }
 
-/// The words with what they do, for `help`.
 pub(super) const HELP: &str = "\
-next, back         the next step, or the last; inside a turn the next command
-at WHEN            a step (41), steps before the last (-3), a time, how long ago (10m), the id of a message
-first EXPR         the first step after which it holds: first s.balance < 0
-last EXPR          the last one: last w.failed
-changed PATH       the step that gave a part of the state its value: changed owner.name
-why                the step that sent this input, in whatever worker
-then N             the step that took the Nth message that was sent here
-print EXPR         its value here: s is the state, w has states, step, time, input, from, failed
-in, out            into the turn, command by command, and out of it
-here, help, quit";
+next, back         move by one step, or by one script command inside a turn
+at WHEN            go to a step (41), steps before the last (-3), timestamp, duration ago (10m) or message id
+first EXPR         go to the first step after which EXPR is true: first s.balance < 0
+last EXPR          go to the last step after which EXPR is true: last w.failed
+changed PATH       go to the step that last changed a property: changed owner.name
+why                go to the step, in any instance, that sent this input
+then N             go to the step that received the Nth message sent here
+print EXPR         evaluate EXPR; s is the state, and w has states, step, time, input, from and failed
+in, out            enter or leave the current turn
+here, help, quit   show the current position, show this help, exit";
 
-/// Reads a line; an empty one is `next`.
-///
-/// # Errors
-/// There is no such word, or it lacks something.
+/// Parses one command. An empty line means `next`.
 pub(super) fn read(line: &str) -> anyhow::Result<Word> {
     let (word, rest) = match line.trim().split_once(char::is_whitespace) {
         Some((word, rest)) => (word, rest.trim()),
@@ -65,16 +59,16 @@ pub(super) fn read(line: &str) -> anyhow::Result<Word> {
         "" | "next" | "n" => Word::Next,
         "back" | "b" => Word::Back,
         "at" => Word::At(needs(
-            "a moment: 41, -3, 10m, a time or the id of a message",
+            "a step or time, such as 41, -3, 10m, a timestamp or a message id",
         )?),
         "first" => Word::First(needs("an expression, such as s.balance < 0")?),
         "last" => Word::Last(needs("an expression, such as w.failed")?),
-        "changed" => Word::Changed(needs("a part of the state, such as balance")?),
+        "changed" => Word::Changed(needs("a property of the state, such as balance")?),
         "why" | "w" => Word::Why,
         "then" => match rest.parse() {
             Ok(number) if number > 0 => Word::Then(number),
             _ if rest.is_empty() => Word::Then(1),
-            _ => bail!("`then` needs the number of a message that was sent here: 1, 2, …"),
+            _ => bail!("`then` needs the number of a message sent by this step, starting at 1"),
         },
         "print" | "p" => Word::Print(needs("an expression, such as s.balance")?),
         "in" => Word::In,
@@ -88,14 +82,17 @@ pub(super) fn read(line: &str) -> anyhow::Result<Word> {
                 "out", "here", "help", "quit",
             ];
             match vm::closest(other, known.into_iter()) {
-                Some(near) => bail!("there is no word `{other}`: did you mean `{near}`?"),
-                None => bail!("there is no word `{other}`: there are {}", known.join(", ")),
+                Some(near) => bail!("unknown command `{other}`; did you mean `{near}`?"),
+                None => bail!(
+                    "unknown command `{other}`; expected one of {}",
+                    known.join(", ")
+                ),
             }
         }
     })
 }
 
-/// The parts between semicolons; one inside brackets or a string belongs to an expression.
+/// Splits `text` at semicolons that are outside brackets and strings.
 pub(super) fn parts(text: &str) -> Vec<&str> {
     let (mut parts, mut begins, mut depth, mut quote) = (Vec::new(), 0, 0_usize, None);
     for (at, letter) in text.char_indices() {

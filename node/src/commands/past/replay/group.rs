@@ -1,4 +1,4 @@
-//! Several instances at one moment.
+//! Prints the states of several instances at one point in time.
 
 use anyhow::ensure;
 use api::{JsonText, MomentRequest, MomentView};
@@ -9,7 +9,6 @@ use crate::client::Client;
 use crate::commands::past::moment::meant;
 use crate::{calendar, output};
 
-/// Prints where each of them stood.
 pub(super) fn run(arguments: &ReplayArguments) -> anyhow::Result<()> {
     let of_one = [
         arguments.from.is_some(),
@@ -19,7 +18,7 @@ pub(super) fn run(arguments: &ReplayArguments) -> anyhow::Result<()> {
     ];
     ensure!(
         !of_one.contains(&true),
-        "several instances are shown at one moment: give --at, and name one instance for --from, --to, --show and --with"
+        "--from, --to, --show and --with require a single instance; use --at with several"
     );
     let whole = |name: &String| match name.contains('/') {
         true => name.clone(),
@@ -41,7 +40,7 @@ pub(super) fn run(arguments: &ReplayArguments) -> anyhow::Result<()> {
                 instance,
                 String::new(),
                 String::new(),
-                "not there yet".to_owned(),
+                "not started yet".to_owned(),
             ];
         };
         let state = match last.state.as_deref() {

@@ -1,4 +1,4 @@
-//! `troupe replay`: what an instance was after each of its steps, and what each step changed.
+//! `troupe replay`: prints the past states of an instance and the changes of each step.
 
 mod group;
 mod versions;
@@ -10,13 +10,9 @@ use crate::arguments::{Output, ReplayArguments};
 use crate::client::{Client, instance_path, segment};
 use crate::{calendar, output};
 
-/// Letters of a value that stand in a row of the table.
+/// The maximum length of a value in the table, in characters.
 const SHOWN: usize = 60;
 
-/// Prints past states.
-///
-/// # Errors
-/// There is no such instance or moment, a script does not compile, or the cluster cannot be reached.
 pub(in crate::commands) fn run(arguments: &ReplayArguments) -> anyhow::Result<()> {
     let [instance] = &arguments.instances[..] else {
         return group::run(arguments);
@@ -43,12 +39,12 @@ pub(in crate::commands) fn run(arguments: &ReplayArguments) -> anyhow::Result<()
     }
     if let Some(step) = page.first_difference {
         eprintln!(
-            "step {step} did not give what was recorded: this is a bug, please report it with the history; no later state \
-             is to be trusted"
+            "the replay of step {step} differs from the record, so later states are unreliable; this is a bug, \
+             please report it with the history"
         );
     }
     if page.next.is_some() {
-        eprintln!("there are more: raise --limit, or go on with --from");
+        eprintln!("more results are available; raise --limit, or continue with --from");
     }
     Ok(())
 }
@@ -102,7 +98,7 @@ fn read(
     }
 }
 
-/// One moment, whole.
+/// Prints one step with its full state.
 fn moment(step: &PastStep) {
     let event = &step.event;
     output::line(&format!("step      {}", event.step));
@@ -115,7 +111,7 @@ fn moment(step: &PastStep) {
             .for_each(|state| output::line(&format!("state     {state}"))),
         None if step.value.is_none() && step.threw.is_none() => {
             output::line(
-                "state     unknown: nothing runs then, or the beginning of the run is no longer kept",
+                "state     unknown: no run is active at this step, or its start has been pruned",
             );
         }
         None => output::line(&format!("value     {}", value(step))),

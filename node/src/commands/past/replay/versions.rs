@@ -1,24 +1,27 @@
-//! `--with`: the same inputs given to other scripts, held against what was recorded.
+//! `troupe replay --with`: compares the recorded history with a replay on other scripts.
 
 use api::{PastPage, PastStep};
 
 use super::{changes, input};
 use crate::{calendar, output};
 
-/// Prints the steps after which other scripts leave another state, and the first at which they do something else.
+/// Prints the steps whose states differ, and the first step whose effects differ.
 pub(super) fn print(recorded: &PastPage, other: &PastPage) {
     let pairs = recorded.steps.iter().zip(&other.steps);
     let rows: Vec<Vec<String>> = pairs.filter_map(|(one, other)| row(one, other)).collect();
     if rows.is_empty() && other.first_difference.is_none() {
         let steps = recorded.steps.len();
-        return output::line(&format!("the new scripts do the same in all {steps} steps"));
+        return output::line(&format!(
+            "the new scripts behave the same in all {steps} steps"
+        ));
     }
     if !rows.is_empty() {
         output::table(&["step", "time", "input", "recorded → new"], rows);
     }
     if let Some(step) = other.first_difference {
         output::line(&format!(
-            "at step {step} the new scripts send or wait for something else; what was recorded after it may not fit them"
+            "at step {step} the new scripts send or wait for something different; later recorded inputs may not \
+             apply to them"
         ));
     }
 }

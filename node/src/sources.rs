@@ -1,8 +1,8 @@
-//! Reads scripts, and the files that they import, from disk for `check`, `deploy`, `dev` and `run`.
+//! Reads scripts and their imports from disk.
 //!
-//! Before: paths on the command line. After: the compiler, here or in the cluster. Guarantees: nothing outside one
-//! folder is read but the files that were named: the current folder where all of them are in it, else the one that
-//! all of them lie in. A file's name is its path from there.
+//! Only files under one root directory can be read, apart from those named on the command line. The root is the current
+//! directory if it contains all named files, and otherwise their closest common ancestor. A script's name is its path
+//! relative to the root.
 
 use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
@@ -12,34 +12,31 @@ use compiler::{Compiled, FileError, Files, Rejected};
 use server::door::Scripts;
 use vm::BuildLimits;
 
-use crate::testing::is_test;
-
-/// A file that is larger is not read: no limit on scripts is anywhere near.
+/// The size above which a file is not read. It far exceeds every limit on scripts.
 const FILE_BYTES_MAX: u64 = 64 << 20;
 
-/// The folder that scripts are read from.
+/// The root directory from which scripts are read.
 pub(crate) struct Folder {
     root: PathBuf,
-    /// The files that were named: they may be links to other places.
+    /// The files named on the command line, which may be symlinks to outside the root.
     named: BTreeSet<String>,
 }
 
 impl Folder {
-    /// The folder of some scripts, and their names in it. Tests and declarations of types among them are left out: a
-    /// pattern such as `*.ts` names them too.
+    /// Returns the root of `files` and their names in it. Skips tests and type declarations, which a glob such as
+    /// `*.ts` also matches.
     ///
-    /// # Errors
-    /// A file is not there or its path is not UTF-8; the error names it. Or none of them is a script that runs.
+    /// Fails if a file is missing, its path is not UTF-8, or no script remains.
     pub(crate) fn of(files: &[PathBuf]) -> anyhow::Result<(Folder, Vec<String>)> {
         let written: Vec<&PathBuf> = files.iter().filter(|path| !is_declaration(path)).collect();
         anyhow::ensure!(
             files.is_empty() || !written.is_empty(),
-            "there are only declarations of types among the files: they have nothing to run"
+            "only type declarations were given; pass at least one script"
         );
         let scripts: Vec<&PathBuf> = written.into_iter().filter(|path| !is_test(path)).collect();
         anyhow::ensure!(
             files.is_empty() || !scripts.is_empty(),
-            "there are only tests among the files: `troupe test` runs them"
+            "only test files were given; run them with `troupe test`"
         );
         let places = scripts
             .iter()
@@ -50,7 +47,7 @@ impl Folder {
         for (file, place) in scripts.iter().zip(&places) {
             let inside = place.strip_prefix(&root).unwrap_or(place);
             let Some(name) = name(inside) else {
-                bail!("the path of `{}` is not UTF-8 text", file.display());
+                bail!("the path `{}` is not valid UTF-8", file.display());
             };
             names.push(name);
         }
@@ -58,14 +55,15 @@ impl Folder {
         Ok((Folder { root, named }, names))
     }
 
-    /// Where a file is.
+    /// Returns the path of the script `name`.
     pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.root.join(name)
     }
 
-    /// The scripts that make programs. A pattern such as `src/*.js` names those, too, that others import: where
-    /// several files are named and some make workers, those without any are left out, and those whose workers
-    /// another one hands on.
+    /// Selects the entry points among `entries`.
+    ///
+    /// A glob such as `src/*.js` also matches imported modules. This skips files without workers and files whose
+    /// workers another entry re-exports, unless no entry would remain.
     pub(crate) fn programs(&self, entries: &[String]) -> Vec<String> {
         if entries.len() < 2 {
             return entries.to_vec();
@@ -89,11 +87,8 @@ impl Folder {
         }
     }
 
-    /// The scripts with all that they import.
-    ///
-    /// # Errors
-    /// An import leads nowhere or to what is no script.
-    pub(super) fn gather(&self, entries: &[String]) -> Result<Scripts, Box<Rejected>> {
+    /// Reads the scripts and everything they import.
+    pub(crate) fn gather(&self, entries: &[String]) -> Result<Scripts, Box<Rejected>> {
         let mut scripts = Scripts {
             entries: entries.to_vec(),
             ..Scripts::default()
@@ -109,7 +104,7 @@ impl Folder {
     }
 }
 
-/// Whether a program imports the entry of another, and exports all of its workers.
+/// Returns whether `program` imports `entry` and re-exports all its workers.
 fn hands_on(program: &Compiled, entry: &str, other: &Compiled) -> bool {
     let mut imported = program.sources.iter().skip(1);
     let exports = |name: &str| program.program.worker(name).is_some_and(|own| own.exported);
@@ -117,7 +112,19 @@ fn hands_on(program: &Compiled, entry: &str, other: &Compiled) -> bool {
     imported.any(|source| source.name == entry) && workers.all(|worker| exports(&worker.name))
 }
 
-/// Whether a file only declares types.
+/// Returns whether the path names a test file.
+pub(crate) fn is_test(path: &Path) -> bool {
+    let stem = path.file_stem().unwrap_or_default().to_string_lossy();
+    is_module(path) && stem.ends_with(".test")
+}
+
+/// Returns whether the path names a JavaScript or TypeScript module.
+pub(crate) fn is_module(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let ends = [".js", ".mjs", ".ts", ".mts"];
+    ends.iter().any(|end| name.ends_with(end)) && !name.ends_with(".d.ts")
+}
+
 fn is_declaration(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     name.ends_with(".d.ts") || name.ends_with(".d.mts")
@@ -140,7 +147,9 @@ impl Files for Folder {
         }
         if data.len() > FILE_BYTES_MAX {
             let bytes = data.len();
-            return Err(FileError::Unreadable(format!("it has {bytes} bytes")));
+            return Err(FileError::Unreadable(format!(
+                "the file is too large ({bytes} bytes)"
+            )));
         }
         let bytes = std::fs::read(place).map_err(unreadable)?;
         let text = vm::data::decode_text(&bytes).map_err(|_| FileError::NotText)?;
@@ -165,7 +174,7 @@ impl Files for Folder {
     }
 }
 
-/// Where a file is, its folder without links.
+/// Returns the absolute path of a file, resolving symlinks in its directory but not in its name.
 fn place(file: &Path) -> anyhow::Result<PathBuf> {
     let unread = || match similar(file) {
         Some(guess) => format!("cannot read `{}`: did you mean `{guess}`?", file.display()),
@@ -174,7 +183,7 @@ fn place(file: &Path) -> anyhow::Result<PathBuf> {
     if std::fs::metadata(file).with_context(unread)?.is_dir() {
         let (folder, scripts) = (file.display(), file.join("*.js"));
         bail!(
-            "`{folder}` is a folder: name the scripts in it, such as `{}`",
+            "`{folder}` is a directory; pass the scripts in it, such as `{}`",
             scripts.display()
         );
     }
@@ -188,7 +197,7 @@ fn place(file: &Path) -> anyhow::Result<PathBuf> {
     }
 }
 
-/// A file beside a missing one whose name is like it.
+/// Suggests a similarly named script for a missing file.
 fn similar(file: &Path) -> Option<String> {
     let folder = file.parent()?;
     let here = folder.as_os_str().is_empty();
@@ -208,9 +217,9 @@ fn similar(file: &Path) -> Option<String> {
     Some(folder.join(guess).display().to_string())
 }
 
-/// The current folder where all files are in it, else the folder that all of them lie in.
+/// Returns the current directory if it contains all files, and otherwise their closest common ancestor.
 fn root(places: &[PathBuf]) -> anyhow::Result<PathBuf> {
-    let here = std::fs::canonicalize(".").context("the current folder cannot be read")?;
+    let here = std::fs::canonicalize(".").context("cannot read the current directory")?;
     let Some(first) = places.first() else {
         return Ok(here);
     };
@@ -224,7 +233,7 @@ fn root(places: &[PathBuf]) -> anyhow::Result<PathBuf> {
     Ok(shared.to_owned())
 }
 
-/// A path below the root as scripts write it.
+/// Converts a path relative to the root into a script name.
 fn name(inside: &Path) -> Option<String> {
     let parts = inside.components().map(|component| match component {
         Component::Normal(part) => part.to_str(),
@@ -275,6 +284,6 @@ mod tests {
         assert_eq!(names, ["a/x.js", "b/x.js"]);
         assert!(Folder::of(&[outer.path().join("c.js")]).is_err());
         let error = Folder::of(&[outer.path().join("a")]).err().unwrap();
-        assert!(error.to_string().contains("is a folder"), "{error}");
+        assert!(error.to_string().contains("is a directory"), "{error}");
     }
 }

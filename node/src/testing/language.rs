@@ -1,0 +1,61 @@
+//! The names that test files can import from `troupe`.
+
+/// The import specifiers of the built-in API.
+pub(super) const LANGUAGE: [&str; 2] = ["troupe", "troupe/testing"];
+
+/// The names of the script API that a script can refer to before its factories run.
+pub(super) const COMMANDS: [&str; 35] = [
+    "act",
+    "attempt",
+    "call",
+    "cancel",
+    "compensate",
+    "complete",
+    "computeState",
+    "delay",
+    "effect",
+    "fail",
+    "forEach",
+    "kill",
+    "modifyState",
+    "noop",
+    "now",
+    "parallel",
+    "race",
+    "reactive",
+    "readState",
+    "reply",
+    "saga",
+    "send",
+    "sender",
+    "sequence",
+    "spawn",
+    "stateOf",
+    "uuid",
+    "waitFor",
+    "waitForValue",
+    "when",
+    "whenState",
+    "whileLoop",
+    "withState",
+    "worker",
+    "clock",
+];
+
+/// The names of the test API, which are available as globals and as imports.
+const TEST_NAMES: [&str; 9] = [
+    "test",
+    "it",
+    "describe",
+    "expect",
+    "play",
+    "beforeAll",
+    "beforeEach",
+    "afterEach",
+    "afterAll",
+];
+
+/// Returns the names that `troupe` exports to tests.
+pub(super) fn language_names() -> impl Iterator<Item = &'static str> {
+    COMMANDS.into_iter().chain(TEST_NAMES)
+}
