@@ -80,7 +80,7 @@ impl Node {
         let listener = TcpListener::bind(&config.http).await;
         let listener = listener.map_err(|error| unserved(&config.http, error))?;
         let http = listener.local_addr()?;
-        let sink = sink(config)?;
+        let sink = OtlpSink::start(config.otlp.as_deref())?.map(Arc::new);
         let spans: Arc<dyn SpanSink> = match &sink {
             Some(sink) => Arc::clone(sink) as Arc<dyn SpanSink>,
             None => Arc::new(NoSpans),
@@ -208,15 +208,6 @@ fn access(config: &Config, http: SocketAddr) -> anyhow::Result<Option<Arc<Access
     }
     tracing::warn!(%http, "this node is unsecured: every client that can reach it has full access");
     Ok(None)
-}
-
-fn sink(config: &Config) -> anyhow::Result<Option<Arc<OtlpSink>>> {
-    let Some(endpoint) = &config.otlp else {
-        return Ok(None);
-    };
-    let sink =
-        OtlpSink::start(endpoint).with_context(|| format!("cannot send traces to `{endpoint}`"))?;
-    Ok(Some(Arc::new(sink)))
 }
 
 pub(crate) fn lock(data: &Path) -> anyhow::Result<File> {

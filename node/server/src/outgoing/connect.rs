@@ -14,9 +14,11 @@ use tokio_rustls::client::TlsStream;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
+use transport::TraceContext;
 use url::Url;
 
 use crate::access::Addresses;
+use crate::telemetry::{child_of, operation, traced};
 
 /// An open connection.
 pub(super) enum Connection {
@@ -70,6 +72,7 @@ pub(super) async fn open(
     url: &Url,
     addresses: Addresses,
     tls: &Tls,
+    parent: Option<&TraceContext>,
 ) -> Result<Connection, HttpError> {
     let host = url.host_str().unwrap_or("");
     let port = url.port_or_known_default().unwrap_or(80);
@@ -81,6 +84,7 @@ pub(super) async fn open(
         .trim_start_matches('[')
         .trim_end_matches(']')
         .to_owned();
+    let connect = async {
     // Resolve once and connect to the checked addresses, which prevents DNS rebinding.
     let found = tokio::net::lookup_host((name.as_str(), port)).await;
     let found: Vec<SocketAddr> = found.map_err(|error| failed(&error))?.collect();
@@ -95,11 +99,19 @@ pub(super) async fn open(
         .await
         .map_err(|error| failed(&error))?;
     stream.set_nodelay(true).map_err(|error| failed(&error))?;
+        Ok(stream)
+    };
+    let span = operation!("connect", server.address = host, server.port = i64::from(port));
+    let stream = traced(child_of(parent, span), connect).await?;
     if url.scheme() == "http" {
         return Ok(Connection::Plain(TokioIo::new(stream)));
     }
-    let name = ServerName::try_from(name).map_err(|error| failed(&error))?;
-    let secured = tls.connector()?.connect(name, stream).await;
-    let secured = secured.map_err(|error| failed(&error))?;
+    let handshake = async {
+        let name = ServerName::try_from(name).map_err(|error| failed(&error))?;
+        let secured = tls.connector()?.connect(name, stream).await;
+        secured.map_err(|error| failed(&error))
+    };
+    let span = operation!("tls", server.address = host);
+    let secured = traced(child_of(parent, span), handshake).await?;
     Ok(Connection::Secure(TokioIo::new(Box::new(secured))))
 }

@@ -96,7 +96,9 @@ impl OutgoingClient {
         addresses: Addresses,
         hop: &redirect::Hop,
     ) -> Result<Response<Incoming>, HttpError> {
-        let connection = connect::open(url, addresses, &self.tls).await?;
+        let parent = hop.headers.iter().find(|(name, _)| name == "traceparent");
+        let parent = parent.and_then(|(_, value)| value.to_str().ok()?.parse().ok());
+        let connection = connect::open(url, addresses, &self.tls, parent.as_ref()).await?;
         let request = message(url, hop)?;
         let broke = |error: hyper::Error| broken(url, &error);
         match connection {

@@ -1,28 +1,83 @@
-//! Parses the OTLP endpoint setting: `http://HOST:4317`, `https://HOST:4317` or a bare host.
+//! Resolves the OTLP endpoint from the `otlp` setting and the standard `OTEL_*` variables.
 
-use anyhow::{Context, ensure};
+use std::time::Duration;
+
+use anyhow::{Context, bail, ensure};
 use url::Url;
 
-/// The default port of OTLP over gRPC.
-const PORT: u16 = 4317;
+const GRPC_PORT: u16 = 4317;
+const HTTP_PORT: u16 = 4318;
+const HTTP_PATH: &str = "/v1/traces";
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
+const FORMS: &str = "invalid OTLP endpoint; expected http://HOST:4317, https://HOST:4317 or HOST";
 
-/// Parses an endpoint into a URL.
-///
-/// # Errors
-/// If it has no valid host or an unsupported scheme.
-pub(super) fn endpoint(text: &str) -> anyhow::Result<Url> {
-    const FORMS: &str =
-        "invalid OTLP (gRPC) endpoint; expected http://HOST:4317, https://HOST:4317 or HOST";
-    let is_bare = !text.contains("://");
+/// The destination of spans.
+#[derive(Debug)]
+pub(super) struct Endpoint {
+    pub(super) url: Url,
+    /// Whether the protocol is HTTP instead of gRPC.
+    pub(super) is_http: bool,
+    /// The timeout of one export.
+    pub(super) timeout: Duration,
+}
+
+/// Reads an environment variable. OpenTelemetry treats an empty one as unset.
+pub(super) fn variable(name: &str) -> Option<String> {
+    let value = std::env::var(name).ok()?;
+    Some(value.trim().to_owned()).filter(|value| !value.is_empty())
+}
+
+impl Endpoint {
+    /// Returns `None` if no endpoint is configured, or if the environment disables tracing.
+    pub(super) fn resolve(
+        setting: Option<&str>,
+        variable: &dyn Fn(&str) -> Option<String>,
+    ) -> anyhow::Result<Option<Endpoint>> {
+        let is = |name, value| variable(name).is_some_and(|set| set.eq_ignore_ascii_case(value));
+        if is("OTEL_SDK_DISABLED", "true") || is("OTEL_TRACES_EXPORTER", "none") {
+            return Ok(None);
+        }
+        let option = |name: &str| {
+            variable(&format!("OTEL_EXPORTER_OTLP_TRACES_{name}"))
+                .or_else(|| variable(&format!("OTEL_EXPORTER_OTLP_{name}")))
+        };
+        let Some(address) = setting.map(str::to_owned).or_else(|| option("ENDPOINT")) else {
+            return Ok(None);
+        };
+        let wants_http = match option("PROTOCOL").as_deref() {
+            None => None,
+            Some("grpc") => Some(false),
+            // Every OTLP receiver that accepts JSON also accepts protobuf.
+            Some("http/protobuf" | "http/json") => Some(true),
+            Some(other) => bail!("unknown OTLP protocol `{other}`; expected grpc or http/protobuf"),
+        };
+        let default_port = if wants_http == Some(true) { HTTP_PORT } else { GRPC_PORT };
+        let mut url = parse(&address, default_port)?;
+        let has_path = url.path().ends_with(HTTP_PATH);
+        let is_http = wants_http.unwrap_or(has_path || url.port() == Some(HTTP_PORT));
+        // The specification says that the variable for traces is used as it is.
+        let is_complete =
+            setting.is_none() && variable("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT").is_some();
+        if is_http && !has_path && !is_complete {
+            url.set_path(&format!("{}{HTTP_PATH}", url.path().trim_end_matches('/')));
+        }
+        let timeout_ms = option("TIMEOUT").and_then(|ms| ms.parse().ok());
+        let timeout = timeout_ms.filter(|ms| *ms > 0).map_or(DEFAULT_TIMEOUT, Duration::from_millis);
+        Ok(Some(Endpoint { url, is_http, timeout }))
+    }
+}
+
+fn parse(address: &str, default_port: u16) -> anyhow::Result<Url> {
+    let is_bare = !address.contains("://");
     let full = match is_bare {
-        true => format!("http://{text}"),
-        false => text.to_owned(),
+        true => format!("http://{address}"),
+        false => address.to_owned(),
     };
     let mut url = Url::parse(&full).context(FORMS)?;
     ensure!(matches!(url.scheme(), "http" | "https"), FORMS);
-    // Parsing drops an explicit port 80.
-    if is_bare && url.port().is_none() && !text.trim_end_matches('/').ends_with(":80") {
-        url.set_port(Some(PORT)).ok().context(FORMS)?;
+    // `Url` drops an explicit port 80.
+    if is_bare && url.port().is_none() && !address.trim_end_matches('/').ends_with(":80") {
+        url.set_port(Some(default_port)).ok().context(FORMS)?;
     }
     Ok(url)
 }
@@ -31,9 +86,24 @@ pub(super) fn endpoint(text: &str) -> anyhow::Result<Url> {
 mod tests {
     use super::*;
 
+    /// Resolves with `NAME=value` variables, whose names omit `OTEL_` or `OTEL_EXPORTER_OTLP_`.
+    fn resolve(setting: Option<&str>, variables: &str) -> String {
+        let variable = |name: &str| {
+            let name = name.trim_start_matches("OTEL_").trim_start_matches("EXPORTER_OTLP_");
+            let mut set = variables.split(' ').filter_map(|pair| pair.split_once('='));
+            set.find(|pair| pair.0 == name).map(|pair| pair.1.to_owned())
+        };
+        match Endpoint::resolve(setting, &variable) {
+            Ok(Some(to)) if to.is_http => format!("POST {}", to.url),
+            Ok(Some(to)) => to.url.to_string(),
+            Ok(None) => "off".to_owned(),
+            Err(error) => format!("{error:#}"),
+        }
+    }
+
     #[test]
-    fn a_bare_host_means_the_usual_port_without_a_certificate() {
-        for (text, expected) in [
+    fn the_setting_selects_port_and_protocol() {
+        for (setting, expected) in [
             ("jaeger", "http://jaeger:4317/"),
             ("jaeger:14317", "http://jaeger:14317/"),
             ("10.0.0.7:80", "http://10.0.0.7/"),
@@ -41,16 +111,35 @@ mod tests {
             ("http://jaeger:4317", "http://jaeger:4317/"),
             ("http://gateway", "http://gateway/"),
             ("https://traces.example", "https://traces.example/"),
+            ("jaeger:4318", "POST http://jaeger:4318/v1/traces"),
+            ("https://a.example/v1/traces", "POST https://a.example/v1/traces"),
         ] {
-            assert_eq!(endpoint(text).unwrap().as_str(), expected, "{text}");
+            assert_eq!(resolve(Some(setting), "ENDPOINT=ignored"), expected);
         }
     }
 
     #[test]
-    fn what_is_no_address_is_refused_with_the_forms_that_are() {
-        for text in ["", "ftp://jaeger", "http://", "jaeger:port", "a b"] {
-            let error = format!("{:#}", endpoint(text).unwrap_err());
-            assert!(error.contains("https://HOST:4317"), "{text}: {error}");
+    fn the_standard_variables_apply() {
+        for (variables, expected) in [
+            ("", "off"),
+            ("ENDPOINT=a", "http://a:4317/"),
+            ("ENDPOINT=a TRACES_ENDPOINT=b", "http://b:4317/"),
+            ("ENDPOINT=a SDK_DISABLED=TRUE", "off"),
+            ("ENDPOINT=a TRACES_EXPORTER=none", "off"),
+            ("ENDPOINT=a PROTOCOL=http/protobuf", "POST http://a:4318/v1/traces"),
+            ("ENDPOINT=http://a/x/ PROTOCOL=http/protobuf", "POST http://a/x/v1/traces"),
+            ("TRACES_ENDPOINT=http://a/x PROTOCOL=http/protobuf", "POST http://a/x"),
+            ("ENDPOINT=a:4318 PROTOCOL=http/protobuf TRACES_PROTOCOL=grpc", "http://a:4318/"),
+        ] {
+            assert_eq!(resolve(None, variables), expected, "{variables}");
+        }
+        assert!(resolve(None, "ENDPOINT=a PROTOCOL=udp").contains("unknown OTLP protocol"));
+    }
+
+    #[test]
+    fn an_invalid_address_is_rejected_with_the_valid_forms() {
+        for setting in ["", "ftp://jaeger", "http://", "jaeger:port", "a b"] {
+            assert!(resolve(Some(setting), "").contains("https://HOST:4317"), "{setting}");
         }
     }
 }

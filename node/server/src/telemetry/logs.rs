@@ -5,10 +5,12 @@
 use std::io::{self, IsTerminal, Write};
 
 use serde::{Deserialize, Serialize};
-use tracing::level_filters::LevelFilter;
-use tracing_subscriber::filter::Targets;
+use tracing_subscriber::Layer;
+use tracing_subscriber::filter::{FilterExt, Targets, filter_fn};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
+
+use super::operations;
 
 /// The format of the log on standard error.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum, Serialize, Deserialize)]
@@ -34,19 +36,20 @@ pub fn start_logs(format: LogFormat, default: Option<&str>) {
         .unwrap_or_else(|| usual_filter(default));
     let colours = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
         && std::io::stderr().is_terminal();
-    let builder = tracing_subscriber::fmt()
-        .with_max_level(LevelFilter::TRACE)
-        .with_writer(|| WholeRecords(std::io::stderr()))
-        .with_ansi(colours)
-        .with_target(false);
-    // An error means that logging is already initialized.
-    let _ = match format {
-        LogFormat::Text => builder.finish().with(filter).try_init(),
-        LogFormat::Json => {
-            let builder = builder.with_target(true).json().flatten_event(true);
-            builder.finish().with(filter).try_init()
-        }
+    let records = tracing_subscriber::fmt::layer()
+        .with_writer(move || WholeRecords(std::io::stderr(), format))
+        .with_ansi(colours);
+    let records = match format {
+        LogFormat::Text => records.with_target(false).boxed(),
+        LogFormat::Json => records.json().flatten_event(true).boxed(),
     };
+    // Records show the trace id of their operation instead of its spans.
+    let filter = filter.and(filter_fn(|metadata| metadata.is_event()));
+    let layers = tracing_subscriber::registry()
+        .with(records.with_filter(filter))
+        .with(operations::layer());
+    // An error means that logging is already initialized.
+    let _ = layers.try_init();
 }
 
 fn usual_filter(default: Option<&str>) -> Targets {
@@ -57,8 +60,9 @@ fn usual_filter(default: Option<&str>) -> Targets {
 /// The prefix of a record's continuation lines.
 const CONTINUED: &str = "    | ";
 
-/// Escapes line breaks within records, which may contain data from workers and clients.
-struct WholeRecords<W>(W);
+/// Escapes line breaks within records, which may contain data from workers and clients, and adds the trace id
+/// of the current operation.
+struct WholeRecords<W>(W, LogFormat);
 
 impl<W: Write> Write for WholeRecords<W> {
     fn write(&mut self, record: &[u8]) -> io::Result<usize> {
@@ -67,6 +71,12 @@ impl<W: Write> Write for WholeRecords<W> {
         let inside = text.strip_suffix('\n').unwrap_or(&text);
         let inside = inside.replace('\r', "\\r");
         let mut whole = inside.replace('\n', &format!("\n{CONTINUED}"));
+        if let Some(trace) = operations::current_trace() {
+            match self.1 {
+                LogFormat::Text => whole.push_str(&format!(" trace={trace}")),
+                LogFormat::Json => whole.insert_str(1, &format!(r#""trace":"{trace}","#)),
+            }
+        }
         if ends {
             whole.push('\n');
         }
@@ -87,7 +97,7 @@ mod tests {
     fn nothing_in_a_record_looks_like_another_one() {
         let mut written = Vec::new();
         let record = "10:00 INFO hello\r\n10:01 ERROR the disk is gone\n";
-        WholeRecords(&mut written)
+        WholeRecords(&mut written, LogFormat::Text)
             .write_all(record.as_bytes())
             .unwrap();
         let lines = String::from_utf8(written).unwrap();

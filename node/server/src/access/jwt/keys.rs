@@ -11,11 +11,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, ensure};
 use jsonwebtoken::jwk::Jwk;
 use serde::Deserialize;
-use tokio_rustls::rustls::crypto::ring;
-use ureq::tls::{Certificate, RootCerts, TlsConfig};
 
 use super::Issuer;
 use crate::access::text_file;
+use crate::certificates::https_agent;
 
 /// The time between fetches for unknown keys, and after a failed fetch.
 const RETRY_AFTER: Duration = Duration::from_secs(30);
@@ -147,7 +146,7 @@ struct Discovered {
 
 /// Discovers and fetches the keys of an issuer. Also returns how long they may be cached.
 fn fetch(url: &str) -> anyhow::Result<(Vec<Jwk>, Duration)> {
-    let agent = agent();
+    let agent = https_agent(PATIENCE);
     let get = |url: &str| agent.get(url).call().with_context(|| url.to_owned());
     let mut response = get(&format!("{}{DISCOVERY}", url.trim_end_matches('/')))?;
     let found = response.body_mut().read_to_vec()?;
@@ -194,14 +193,3 @@ pub(super) fn is_safe(url: &str) -> bool {
     url::Url::parse(url).is_ok_and(|url| url.scheme() == "https" || local(&url))
 }
 
-fn agent() -> ureq::Agent {
-    let found = rustls_native_certs::load_native_certs().certs.into_iter();
-    let authorities = found.map(|certificate| Certificate::from_der(&certificate).to_owned());
-    let tls = TlsConfig::builder()
-        .root_certs(RootCerts::Specific(Arc::new(authorities.collect())))
-        .unversioned_rustls_crypto_provider(Arc::new(ring::default_provider()));
-    let config = ureq::Agent::config_builder()
-        .tls_config(tls.build())
-        .timeout_global(Some(PATIENCE));
-    config.build().into()
-}
