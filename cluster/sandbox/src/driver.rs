@@ -1,8 +1,6 @@
-//! The sandbox for its users: deploys, starts, inputs, time, events, state.
+//! The public interface of the sandbox: deploy programs, start instances, inject messages and advance time.
 //!
-//! Before it: `run`, tests, whoever plays the world around workers. After it: `leader`, which brings it into the shard.
-//! Guarantees: what follows at one moment has happened before the next one.
-//! Leaves to others: what a step does (the shard), what services say (`outside`).
+//! All work that is due at one virtual time completes before the clock advances.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -31,37 +29,37 @@ pub(crate) const SHARD: ShardIdentity = ShardIdentity {
     shard_count: 1,
 };
 
-/// A shard in memory with its driver.
+/// An in-memory shard on a virtual clock.
 pub struct Sandbox<O> {
     pub(crate) shard: Shard,
     pub(crate) outside: O,
     pub(crate) settings: Settings,
     pub(crate) entropy: [u8; 16],
-    /// Entries so far.
+    /// Index of the last applied entry.
     pub(crate) index: u64,
-    /// Parcels from elsewhere so far.
+    /// Number of parcels injected so far.
     pub(crate) given: u64,
     /// Virtual milliseconds since the start.
     pub(crate) clock_ms: u64,
-    /// When the shard wants to be woken, in milliseconds of shard time.
+    /// Shard time at which the next timer is due, in milliseconds.
     pub(crate) timer_ms: Option<u64>,
     installed: BTreeSet<ProgramId>,
-    /// Requests that the outside has not seen.
+    /// Requests not yet passed to the external services.
     pub(crate) asks: VecDeque<Dispatch>,
-    /// Requests without a word: the attempt, and when it is over, in milliseconds of shard time.
+    /// Requests without a response: the attempt number and its deadline in milliseconds of shard time.
     pub(crate) silent: BTreeMap<MessageId, (u32, u64)>,
-    /// Whether the shard has more to do at once.
+    /// Whether the shard has queued work that can run immediately.
     pub(crate) goes_on: bool,
-    /// Turns since the last input, or at this moment.
+    /// Turns since the last input or clock change.
     pub(crate) turns: u64,
     pub(crate) log: Log,
 }
 
 impl<O: Outside> Sandbox<O> {
-    /// A sandbox without programs.
+    /// Creates a sandbox without programs.
     ///
     /// # Errors
-    /// The store's.
+    /// Fails if the in-memory store fails.
     pub fn empty(settings: Settings, outside: O) -> Result<Sandbox<O>, SandboxError> {
         Sandbox::with_engine(settings, outside, Arc::new(ScriptEngine))
     }
@@ -106,11 +104,11 @@ impl<O: Outside> Sandbox<O> {
         Ok(sandbox)
     }
 
-    /// Holds a program, and gives it the names of some of its workers: daemons among them begin. What they do besides
-    /// follows with the next input or as time passes.
+    /// Installs a program and routes the given worker names to it, which starts the daemons among them. Follow-up work
+    /// runs with the next input or when time advances.
     ///
     /// # Errors
-    /// A name that the program does not export.
+    /// Fails if the program does not export one of the names.
     pub fn deploy(&mut self, program: &Program, names: &[&str]) -> Result<(), SandboxError> {
         let id = ProgramId(program.hash().0);
         if self.installed.insert(id) {
@@ -126,17 +124,17 @@ impl<O: Outside> Sandbox<O> {
         self.enter(vec![Command::Activate(activate)]).map(drop)
     }
 
-    /// Holds a program of the engine.
+    /// Installs an encoded program.
     pub(crate) fn install(&mut self, program: Bytes) -> Result<ProgramId, SandboxError> {
         let id = ProgramId(*blake3::hash(&program).as_bytes());
         self.enter(vec![Command::Install(Install { program })])?;
         Ok(id)
     }
 
-    /// Starts an instance of a program that was deployed, whether or not its name is served.
+    /// Starts an instance of a deployed program, even if its name is not routed to that program.
     ///
     /// # Errors
-    /// A config that is too large.
+    /// Fails if the config is too large.
     pub fn start(
         &mut self,
         program: &Program,
@@ -146,7 +144,7 @@ impl<O: Outside> Sandbox<O> {
         self.start_in(ProgramId(program.hash().0), instance, config)
     }
 
-    /// The same with somebody else who gets what it puts out.
+    /// Starts an instance without a config and forwards its outbox to `outbox`.
     pub(crate) fn start_for(
         &mut self,
         program: &Program,
@@ -184,29 +182,30 @@ impl<O: Outside> Sandbox<O> {
         }
     }
 
-    /// Gives something to an instance or a name; then all that follows at this moment happens.
+    /// Sends a message to an instance or a worker name, then runs all work that is due.
     ///
     /// # Errors
-    /// Workers that go on without end.
-    pub fn give(&mut self, given: Given) -> Result<(), SandboxError> {
+    /// Fails if the workers exceed the turn limit.
+    pub fn give(&mut self, input: Given) -> Result<(), SandboxError> {
         let message = Message {
             stamp: self.next_stamp(),
-            from: given.from,
-            to: given.to,
+            from: input.from,
+            to: input.to,
             program: None,
             hops: 0,
-            body: Body::from_data(given.body),
-            intent: given.intent,
+            body: Body::from_data(input.body),
+            intent: input.intent,
         };
         self.turns = 0;
         self.deliver(&Parcel::Message(message))?;
         self.settle()
     }
 
-    /// Lets a service say something to a request that [`Outside::ask`] left open. False where nobody waits for it.
+    /// Delivers a service's report on a request that [`ExternalServices::request`] left open. Returns `false` if the
+    /// request is no longer awaited.
     ///
     /// # Errors
-    /// Workers that go on without end.
+    /// Fails if the workers exceed the turn limit.
     pub fn hear(&mut self, request: MessageId, word: Word) -> Result<bool, SandboxError> {
         self.turns = 0;
         self.silent.remove(&request);
@@ -215,10 +214,10 @@ impl<O: Outside> Sandbox<O> {
         Ok(outcomes.contains(&Outcome::Wanted(true)))
     }
 
-    /// Lets time pass to a moment, in virtual milliseconds from the start; timers fire in order.
+    /// Advances the clock to `to_ms` virtual milliseconds after the start, firing timers in order.
     ///
     /// # Errors
-    /// Workers that go on without end.
+    /// Fails if the workers exceed the turn limit.
     pub fn advance(&mut self, to_ms: u64) -> Result<(), SandboxError> {
         self.settle()?;
         while let Some(due_ms) = self.next_due_ms().filter(|due_ms| *due_ms <= to_ms) {
@@ -230,7 +229,7 @@ impl<O: Outside> Sandbox<O> {
         Ok(())
     }
 
-    /// When something may happen next by itself, in virtual milliseconds from the start.
+    /// Returns when the next timer or request timeout is due, in virtual milliseconds from the start.
     pub fn next_due_ms(&self) -> Option<u64> {
         let silences = self.silent.values().map(|(_, due_ms)| *due_ms);
         let due_ms = silences.chain(self.timer_ms).min()?;
@@ -238,22 +237,22 @@ impl<O: Outside> Sandbox<O> {
         Some(due_ms.max(self.clock_ms))
     }
 
-    /// What happened since the last call.
+    /// Returns the events since the last call.
     pub fn take_events(&mut self) -> Vec<Event> {
         self.log.take()
     }
 
-    /// The state of the shard: every query of `cluster::query` works on it.
+    /// Returns the state of the shard, for use with `cluster::query`.
     pub fn state(&self) -> &dyn StateRead {
         self.shard.store()
     }
 
-    /// Who plays the services.
+    /// Returns the external services.
     pub fn outside(&self) -> &O {
         &self.outside
     }
 
-    /// The same, to be changed.
+    /// Returns the external services mutably.
     pub fn outside_mut(&mut self) -> &mut O {
         &mut self.outside
     }

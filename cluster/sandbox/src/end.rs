@@ -1,8 +1,6 @@
-//! How an instance stands: running or ended, with its result, error and state.
+//! The status, result, error and state of an instance.
 //!
-//! Before it: the state of the shard. After it: the last line of `run`, and tests.
-//! Guarantees: an end is known as long as the sandbox lives, also when the shard has forgotten the instance.
-//! Leaves to others: states by name (`testing`).
+//! The sandbox remembers how a run ended even after the shard has pruned the instance.
 
 use cluster::ShardError;
 use cluster::query;
@@ -13,36 +11,36 @@ use vm::{Data, Program, ScriptError};
 use crate::event::data;
 use crate::{Outside, Sandbox, SandboxError};
 
-/// How an instance stands.
+/// The status and outcome of an instance.
 #[derive(Clone, Debug, PartialEq)]
 pub struct End {
-    /// Whether it runs, or how it ended.
+    /// Whether it is running, or how it ended.
     pub status: Status,
-    /// What `complete` was given; `undefined` otherwise.
+    /// The argument of `complete`, or `undefined`.
     pub result: Data,
-    /// Why it failed.
+    /// The error, if it failed.
     pub error: Option<ScriptError>,
     /// The values of the open `withState` blocks, outermost first.
     pub state: Vec<Data>,
 }
 
-/// Whether an instance runs, or how it ended.
+/// Whether an instance is running, or how it ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {
-    /// It waits for a message or a timer.
+    /// Waiting for a message or a timer.
     Waiting,
-    /// It completed.
+    /// Completed successfully.
     Completed,
-    /// It failed and does not go on by itself.
+    /// Failed, and will not restart automatically.
     Failed,
-    /// It was killed.
+    /// Killed.
     Killed,
-    /// It was cancelled, and has undone what its sagas did.
+    /// Cancelled, after undoing its open sagas.
     Cancelled,
 }
 
 impl Status {
-    /// As it is printed.
+    /// Returns the name used in output.
     pub fn as_str(self) -> &'static str {
         match self {
             Status::Waiting => "waiting",
@@ -55,7 +53,6 @@ impl Status {
 }
 
 impl Status {
-    /// That of an instance with the error of its end.
     fn of(status: InstanceStatus, error: Option<&Failure>) -> Status {
         match status {
             InstanceStatus::Running => Status::Waiting,
@@ -70,7 +67,7 @@ impl Status {
 }
 
 impl Default for End {
-    /// That of an instance that has not begun.
+    /// Returns the summary of an instance that has not started.
     fn default() -> End {
         End {
             status: Status::Waiting,
@@ -82,10 +79,10 @@ impl Default for End {
 }
 
 impl<O: Outside> Sandbox<O> {
-    /// How an instance of a program stands; none where it never was.
+    /// Returns the summary of an instance of `program`, or `None` if the instance never existed.
     ///
     /// # Errors
-    /// An instance of another program.
+    /// Fails if the instance runs a different program.
     pub fn end_of(
         &self,
         program: &Program,

@@ -1,103 +1,102 @@
-//! What happens in a sandbox, as people see it.
+//! Converts shard events into sandbox events.
 //!
-//! Before it: events of the shard, one by one. After it: `run`, tests, whoever watches.
-//! Guarantees: a message to a bare name shows the instance that it reached. Leaves to others: how it is printed.
+//! A message to a bare worker name is reported with the instance that received it.
 
 use std::collections::BTreeMap;
 
 use cluster::action::RunEnded;
 use cluster::message::Body;
 use cluster::record::Failure;
-use cluster::shard::Event as Happened;
+use cluster::shard::Event as ShardEvent;
 use transport::{Address, MessageId};
 use vm::error::StackFrame;
 use vm::worker::OUTBOX_PREFIX;
 use vm::{CallId, Data, Intent, ScriptError};
 
-/// Something that happened. Times are virtual milliseconds from the start.
+/// An event in the sandbox. Times are virtual milliseconds from the start.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Event {
     /// A worker sent a message.
     Sent {
-        /// Its time, in milliseconds.
+        /// Time of the event.
         at_ms: u64,
-        /// Who sent it.
+        /// The sender.
         from: Address,
         /// `outbox`, `NAME/KEY` of an instance, or the bare name of a service.
         to: String,
-        /// What was said.
+        /// The message body.
         message: Data,
-        /// What it is for.
+        /// The kind of message.
         intent: Intent,
     },
     /// A worker spawned a child.
     Spawned {
-        /// Its time, in milliseconds.
+        /// Time of the event.
         at_ms: u64,
-        /// Who spawned it.
+        /// The parent.
         parent: Address,
         /// The child.
         child: Address,
         /// Its configuration.
         config: Data,
-        /// The call of the parent whose reply its end is.
+        /// The parent's call that waits for the child's result, if any.
         call: Option<CallId>,
     },
-    /// A message could not be given to anyone, or the turn that took it failed.
+    /// A message could not be delivered, or the turn that processed it failed.
     DeadLetter {
-        /// Its time, in milliseconds.
+        /// Time of the event.
         at_ms: u64,
-        /// Who sent it; none: a client.
+        /// The sender, or `None` for a client.
         from: Option<Address>,
-        /// For whom.
+        /// The recipient.
         to: Address,
-        /// What was said.
+        /// The message body.
         message: Data,
-        /// What it was for.
+        /// The kind of message.
         intent: Intent,
-        /// What went wrong.
+        /// The error.
         cause: ScriptError,
     },
-    /// A worker failed; it goes on later where its options say so.
+    /// A worker failed. It restarts later if its options specify that.
     Failed {
-        /// Its time, in milliseconds.
+        /// Time of the event.
         at_ms: u64,
-        /// The worker that it happened to.
+        /// The instance that failed.
         worker: Address,
-        /// What went wrong.
+        /// The error.
         error: ScriptError,
-        /// When it goes on, if it does.
+        /// Time of the restart, if any.
         restarts_at_ms: Option<u64>,
     },
-    /// A reply came when nobody waited for it any more, and was dropped.
+    /// A reply was dropped because the caller no longer waited for it.
     Late {
-        /// Its time, in milliseconds.
+        /// Time of the event.
         at_ms: u64,
-        /// Who had called.
+        /// The caller.
         to: Address,
-        /// What was answered.
+        /// The reply body.
         message: Data,
     },
-    /// `console.log`
+    /// A worker called `console.log`.
     Console {
-        /// Its time, in milliseconds.
+        /// Time of the event.
         at_ms: u64,
-        /// Which worker.
+        /// The instance that logged.
         worker: Address,
-        /// What it wrote.
+        /// The logged line.
         line: String,
     },
 }
 
-/// Events that nobody took yet, and how runs ended.
+/// Events not yet taken, and the outcomes of ended runs.
 #[derive(Default)]
 pub(crate) struct Log {
     events: Vec<Event>,
-    /// Places of messages to bare names, which are not known to have reached an instance.
+    /// Indexes in `events` of messages to bare names that have not been routed to an instance yet.
     bare: BTreeMap<MessageId, usize>,
-    /// The last failure of each instance, with the value that the shard does not keep.
+    /// The last failure of each instance, including the thrown value, which the shard does not store.
     pub(crate) failures: BTreeMap<Address, ScriptError>,
-    /// The last end of each instance: it is known when the shard has forgotten the instance.
+    /// The last ended run of each instance, retained after the shard prunes the instance.
     pub(crate) ends: BTreeMap<Address, RunEnded>,
 }
 
@@ -111,11 +110,11 @@ impl Log {
         self.ends.insert(ended.instance.clone(), ended);
     }
 
-    /// Adds what happened at a time, in a sandbox that began at `began_ms` of shard time.
-    pub(crate) fn add(&mut self, began_ms: u64, at_ms: u64, event: Happened) {
+    /// Adds a shard event. `started_ms` is the shard time at which the sandbox started.
+    pub(crate) fn add(&mut self, began_ms: u64, at_ms: u64, event: ShardEvent) {
         let event = match event {
-            Happened::Routed { message, instance } => return self.route(message, &instance),
-            Happened::Sent {
+            ShardEvent::Routed { message, instance } => return self.route(message, &instance),
+            ShardEvent::Sent {
                 message: id,
                 from,
                 to,
@@ -133,7 +132,7 @@ impl Log {
                     intent,
                 }
             }
-            Happened::Spawned {
+            ShardEvent::Spawned {
                 parent,
                 child,
                 config,
@@ -145,7 +144,7 @@ impl Log {
                 config: data(&config),
                 call,
             },
-            Happened::DeadLetter { message, cause } => Event::DeadLetter {
+            ShardEvent::DeadLetter { message, cause } => Event::DeadLetter {
                 at_ms,
                 message: data(&message.body),
                 from: message.from,
@@ -153,7 +152,7 @@ impl Log {
                 intent: message.intent,
                 cause: script_error(&cause, None),
             },
-            Happened::Failed {
+            ShardEvent::Failed {
                 instance,
                 failure,
                 value,
@@ -168,12 +167,12 @@ impl Log {
                     restarts_at_ms: restarts_at_ms.map(|ms| ms.saturating_sub(began_ms)),
                 }
             }
-            Happened::Late { to, body } => Event::Late {
+            ShardEvent::Late { to, body } => Event::Late {
                 at_ms,
                 to,
                 message: data(&body),
             },
-            Happened::Console { instance, line } => Event::Console {
+            ShardEvent::Console { instance, line } => Event::Console {
                 at_ms,
                 worker: instance,
                 line,
@@ -182,7 +181,7 @@ impl Log {
         self.events.push(event);
     }
 
-    /// The home of a name has found the instance of a message.
+    /// Replaces the bare name in a `Sent` event with the instance that the message was routed to.
     fn route(&mut self, message: MessageId, instance: &Address) {
         let at = self.bare.remove(&message);
         if let Some(Event::Sent { to, .. }) = at.and_then(|at| self.events.get_mut(at)) {
@@ -196,7 +195,7 @@ fn shown(to: Option<&Address>) -> String {
     named.map_or_else(|| "outbox".to_owned(), Address::to_string)
 }
 
-/// What a body says. Bytes that are no value were refused before.
+/// Decodes a body. Invalid bodies have been rejected earlier.
 pub(crate) fn data(body: &Body) -> Data {
     body.data().unwrap_or_default()
 }

@@ -1,8 +1,7 @@
-//! What a leader does for its shard: entries in order, and after each what the shard asks for.
+//! Acts as the leader of the sandbox's shard: applies entries in order and performs the resulting actions.
 //!
-//! Before it: `driver`. After it: `Shard::apply`, and the outside. Guarantees: time comes from the virtual clock and
-//! chance from the seed; a service that says nothing is asked again when a cluster would ask it.
-//! Leaves to others: what is logged (nothing is: a sandbox lives once).
+//! Time comes from the virtual clock and randomness from the seed. Unanswered requests are retried on the same schedule
+//! as in a cluster. No log is written.
 
 use cluster::command::{Command, Deliver};
 use cluster::dispatch::{Heard, Word};
@@ -12,10 +11,10 @@ use transport::{DoorOrigin, HybridTime, Incarnation, MessageId, NodeId, ShardId,
 use crate::driver::SHARD;
 use crate::{Outside, Sandbox, SandboxError};
 
-/// A shard that is not there: what the user of the sandbox says comes through its channel.
+/// A fictitious shard through whose channel injected messages arrive.
 const ELSEWHERE: ShardId = ShardId(1);
 
-/// How long a service that says nothing is waited for, before it is asked again: as in a cluster.
+/// Time to wait for a service's response before retrying, as in a cluster.
 const SILENCE_MS: u64 = 30_000;
 
 impl<O: Outside> Sandbox<O> {
@@ -23,7 +22,7 @@ impl<O: Outside> Sandbox<O> {
         self.settings.now_ms.saturating_add(self.clock_ms)
     }
 
-    /// Applies one entry, and carries out what a leader would do after it.
+    /// Applies one entry and performs its actions.
     pub(crate) fn enter(&mut self, commands: Vec<Command>) -> Result<Vec<Outcome>, SandboxError> {
         self.index += 1;
         let stamp = EntryStamp {
@@ -63,7 +62,8 @@ impl<O: Outside> Sandbox<O> {
             }
             Action::Turn(_) => self.turns += 1,
             Action::RunEnded(ended) => self.log.end(ended),
-            // There is no other shard, nobody follows outputs or spans, and this version asks by `Ask`.
+            // The sandbox has no other shard and no consumer of outputs or spans, and current semantics send requests
+            // with `Ask`.
             Action::Send(_)
             | Action::Meet(_)
             | Action::Perform(_)
@@ -76,7 +76,7 @@ impl<O: Outside> Sandbox<O> {
         }
     }
 
-    /// Lets happen what follows at this moment.
+    /// Runs all work that is due at the current time.
     pub(crate) fn settle(&mut self) -> Result<(), SandboxError> {
         loop {
             let turns_max = self.settings.turns_max;
@@ -94,7 +94,7 @@ impl<O: Outside> Sandbox<O> {
         }
     }
 
-    /// Shows new requests to the outside. What it says at once goes back to the shard.
+    /// Passes new requests to the external services and returns their immediate responses as commands.
     fn ask(&mut self) -> Vec<Command> {
         let now_ms = self.shard_ms();
         let mut heard = Vec::new();
@@ -118,7 +118,7 @@ impl<O: Outside> Sandbox<O> {
         }
     }
 
-    /// Wakes the shard where that is due, and ends attempts that brought no word.
+    /// Fires the shard's timer if it is due, and times out unanswered request attempts.
     pub(crate) fn ring(&mut self) -> Result<(), SandboxError> {
         let now_ms = self.shard_ms();
         let mut commands = Vec::new();
@@ -146,7 +146,7 @@ impl<O: Outside> Sandbox<O> {
         Stamp::root(id, HybridTime::new(self.shard_ms(), 0), None)
     }
 
-    /// Brings what has the last stamp into the shard.
+    /// Delivers the parcel that carries the most recent stamp.
     pub(crate) fn deliver(&mut self, parcel: &Parcel) -> Result<(), SandboxError> {
         let deliver = Deliver {
             source: ELSEWHERE,

@@ -1,23 +1,22 @@
-//! A real shard in memory on a virtual clock: workers do here what they do in a cluster.
+//! Runs a real shard in memory on a virtual clock, so that workers behave as they do in a cluster.
 //!
-//! Before it: a program, and whoever plays clients, services and time. After it: `Shard::apply`, as in a node that
-//! leads. Guarantees: the same programs, inputs and seed give the same events and the same state; nothing leaves the
-//! process. Leaves to others: consensus, the bus, real time.
+//! The same programs, inputs and seed produce the same events and state. There is no consensus, bus or real time, and
+//! nothing leaves the process: the caller acts as clients and services.
 //!
 //! [`Sandbox`] is the driver. [`run`] runs one instance with a list of messages, [`testing`] tests workers, and
-//! [`recording`] plays again what workers of a cluster were given.
+//! [`recording`] replays inputs that were recorded in a cluster.
 //!
 //! ```
-//! use sandbox::{Address, Event, Given, Namespace, Sandbox, Settings, Unanswered};
+//! use sandbox::{Address, Event, InjectedMessage, Namespace, NoServices, Sandbox, Settings};
 //! use compiler::compile;
 //! use vm::{BuildLimits, Data, Intent, Source};
 //!
 //! let text = "export const Echo = act((self, { outbox }) => whileLoop(() => waitFor(m => true, m =>
 //!     sequence(() => [delay(100), send(outbox, m)]))), { daemon: true });";
 //! let compiled = compile(&Source::new("echo.js", text), &BuildLimits::default()).unwrap();
-//! let mut sandbox = Sandbox::empty(Settings::default(), Unanswered)?;
+//! let mut sandbox = Sandbox::empty(Settings::default(), NoServices)?;
 //! sandbox.deploy(&compiled.program, &["Echo"])?;
-//! sandbox.give(Given {
+//! sandbox.inject(InjectedMessage {
 //!     to: Address::bare(Namespace::default(), "Echo")?,
 //!     from: None,
 //!     body: Data::from("hello"),
@@ -56,5 +55,5 @@ pub use outside::{Outside, Unanswered};
 pub use settings::{Given, SandboxError, Settings};
 pub use transport::{Address, AddressError, Namespace};
 
-/// The key of a worker without `key`.
+/// The instance key of a worker that has no `key` option.
 pub const DEFAULT_KEY: &str = "default";

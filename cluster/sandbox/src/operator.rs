@@ -1,5 +1,5 @@
-//! Operator actions and leader changes in the sandbox. Each applies the command that a gateway would propose, and then
-//! runs everything that follows at the same moment.
+//! Operator actions and leader changes in the sandbox. Each applies the command that a gateway would propose, then runs
+//! all work that is due.
 
 use cluster::ProgramId;
 use cluster::Shard;
@@ -13,10 +13,10 @@ use crate::driver::SHARD;
 use crate::{Outside, Sandbox, SandboxError};
 
 impl<O: Outside> Sandbox<O> {
-    /// Cancels a running instance if `undoes`, and kills it otherwise.
+    /// Cancels a running instance if `undoes` is set, and kills it otherwise.
     ///
     /// # Errors
-    /// The instance does not run.
+    /// Fails if the instance is not running.
     pub fn stop(&mut self, target: &Address, undoes: bool) -> Result<(), SandboxError> {
         let request = KillRequest {
             door: self.header(),
@@ -29,10 +29,10 @@ impl<O: Outside> Sandbox<O> {
         self.settle()
     }
 
-    /// Starts a new run of an instance with the state of the last one.
+    /// Starts a new run of an instance with the state of its last run.
     ///
     /// # Errors
-    /// The instance does not exist or has completed.
+    /// Fails if the instance does not exist or has completed.
     pub fn restart(&mut self, target: &Address) -> Result<(), SandboxError> {
         let request = RestartRequest {
             door: self.header(),
@@ -42,10 +42,10 @@ impl<O: Outside> Sandbox<O> {
         self.settle()
     }
 
-    /// Migrates the instances of `name` that run `old` to the deployed program of the plan. Returns how many moved.
+    /// Migrates the instances of `name` that run `old` to the plan's target program. Returns the number migrated.
     ///
     /// # Errors
-    /// The new program is not deployed.
+    /// Fails if the target program is not deployed.
     pub fn migrate(
         &mut self,
         name: &Address,
@@ -69,10 +69,10 @@ impl<O: Outside> Sandbox<O> {
         }
     }
 
-    /// Replaces the leader by a replica that knows only the stored state. Open requests are sent again.
+    /// Replaces the leader with a replica that has only the stored state. Open requests are sent again.
     ///
     /// # Errors
-    /// The store's.
+    /// Fails if the in-memory store fails.
     pub fn fail_over(mut self) -> Result<Sandbox<O>, SandboxError> {
         self.shard = Shard::open(SHARD, self.shard.into_store())?;
         self.shard.observe(true);

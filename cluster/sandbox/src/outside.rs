@@ -1,25 +1,24 @@
-//! All that is not in the sandbox: services, built-in ones too.
+//! The interface through which the user of a sandbox simulates services, including the built-in ones.
 //!
-//! Before it: requests of the shard, as a leader would make them. After it: what is said to them, as the shard would
-//! hear it. Guarantees: none; who plays the outside decides. Leaves to others: attempts, rests and order (the shard).
+//! The shard handles retries, backoff and ordering.
 
 use cluster::dispatch::{Dispatch, Word};
 use transport::MessageId;
 
-/// Plays the services.
+/// Simulates the services that workers send requests to.
 pub trait Outside {
-    /// What a service says to a request at once. None: nothing, as long as nobody calls [`crate::Sandbox::hear`].
+    /// Returns the service's immediate response. `None` leaves the request open for [`crate::Sandbox::report`].
     fn ask(&mut self, request: &Dispatch) -> Option<Word>;
 
-    /// The shard has handed a request to its leader, which may send it from now on. [`Outside::ask`] follows unless the
-    /// request is withdrawn first.
+    /// Called when the shard hands a request to its leader for sending. [`ExternalServices::request`] follows unless
+    /// the request is withdrawn first.
     fn dispatched(&mut self, _request: &Dispatch) {}
 
-    /// Nobody waits for the request of this message any more.
+    /// Called when a request is no longer awaited.
     fn forget(&mut self, _request: MessageId) {}
 }
 
-/// Takes what services are told, and answers no call.
+/// Accepts one-way messages to services and never replies to calls.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Unanswered;
 

@@ -1,6 +1,4 @@
-//! Events and ends as JSON lines, in the form that `run` prints.
-//!
-//! One line for each send, and a last one that says how the instance stands.
+//! The JSON lines that `troupe run` prints: one per sent message, then one with the final status.
 
 use vm::data::quote_json;
 use vm::text::Text;
@@ -9,7 +7,7 @@ use vm::{Data, ScriptError};
 use crate::{End, Event};
 
 impl Event {
-    /// The line of a send; other events are not part of the output.
+    /// Returns the output line of a `Sent` event. Other events have none.
     pub fn to_line(&self) -> Option<String> {
         let Event::Sent {
             at_ms,
@@ -29,7 +27,7 @@ impl Event {
 }
 
 impl End {
-    /// The last line.
+    /// Returns the final output line.
     pub fn to_line(&self) -> String {
         let mut line = format!("{{\"status\":{}", quoted(self.status.as_str()));
         if !matches!(self.result, Data::Undefined) {

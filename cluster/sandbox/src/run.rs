@@ -1,8 +1,6 @@
-//! A run: one instance with a list of messages, and all other workers of its module.
+//! Implements `troupe run`: runs one instance with a list of messages, alongside the other workers of its module.
 //!
-//! Before it: `troupe run`, the cases of the manual. After it: a [`Sandbox`] in which nobody answers calls of services.
-//! Guarantees: what waits for a name before the instance has begun reaches it; the run goes on for an hour after the
-//! last message. Leaves to others: printing (`Event::to_line`, `End::to_line`).
+//! Messages sent to the worker's name before the instance starts are delivered to it. Calls to services get no reply.
 
 use transport::{Address, AddressError, Namespace};
 use vm::data::messages::TimedMessage;
@@ -12,25 +10,25 @@ use crate::{
     DEFAULT_KEY, End, Event, Given, Outside, Sandbox, SandboxError, Settings, Status, Unanswered,
 };
 
-/// How long after the last message a run goes on unless asked otherwise: an hour.
+/// Default virtual time to keep running after the last message: one hour.
 const AFTER_LAST_MS: u64 = 3_600_000;
 
-/// What a run is started with.
+/// Options of a run.
 #[derive(Clone, Debug)]
 pub struct RunOptions {
-    /// The worker to run; may be left out where the module exports one only.
+    /// The worker to run; optional if the module exports only one.
     pub worker: Option<String>,
-    /// The key of the instance; `default` where left out.
+    /// The key of the instance; defaults to `default`.
     pub key: Option<String>,
     /// Its config.
     pub config: Data,
     /// The virtual clock's start, in milliseconds since 1970.
     pub now_ms: u64,
-    /// What chance comes from.
+    /// The random seed.
     pub seed: u64,
-    /// When the run ends at the latest, in virtual milliseconds from its start.
+    /// The end of the run, in virtual milliseconds from its start.
     pub until_ms: Option<u64>,
-    /// What turns may use.
+    /// Resource limits for turns.
     pub limits: Limits,
 }
 
@@ -54,40 +52,40 @@ impl Default for RunOptions {
     }
 }
 
-/// Why a run cannot start or go on.
+/// An error that prevents a run from starting or continuing.
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
     /// The module has no such worker.
-    #[error("the module has no worker `{name}`: it has {known}")]
+    #[error("the module has no worker `{name}`; it exports {known}")]
     UnknownWorker {
-        /// The name asked for.
+        /// The requested name.
         name: String,
-        /// The names that there are.
+        /// The exported names.
         known: String,
     },
-    /// The module exports several workers and none was named.
-    #[error("the module has several workers: name one of {known}")]
+    /// The module exports several workers and none was specified.
+    #[error("the module exports several workers; specify one of {known}")]
     WhichWorker {
-        /// The names that there are.
+        /// The exported names.
         known: String,
     },
-    /// No address can have this key.
+    /// The key is invalid.
     #[error(transparent)]
     Key(#[from] AddressError),
-    /// Time would go backwards.
-    #[error("a message at {at_ms} ms comes after one at {before_ms} ms: times have to go forwards")]
+    /// The message times are out of order.
+    #[error("a message at {at_ms} ms follows one at {before_ms} ms; sort the messages by time")]
     Backwards {
         /// The time of the message.
         at_ms: u64,
-        /// The time of the one before.
+        /// The time of the previous message.
         before_ms: u64,
     },
-    /// Workers that go on without end, or something too large.
+    /// The workers exceeded the turn limit, or an input is too large.
     #[error(transparent)]
     Sandbox(#[from] SandboxError),
 }
 
-/// A run that has not begun.
+/// A run that has not started.
 pub struct Run<'p> {
     program: &'p Program,
     options: RunOptions,
@@ -95,10 +93,10 @@ pub struct Run<'p> {
 }
 
 impl<'p> Run<'p> {
-    /// Finds the worker.
+    /// Selects the worker to run.
     ///
     /// # Errors
-    /// There is none of that name, or several and no name; a key that no address can have.
+    /// Fails if the worker is unknown or ambiguous, or the key is invalid.
     pub fn new(program: &'p Program, options: RunOptions) -> Result<Run<'p>, RunError> {
         let name = named_worker(program, options.worker.as_deref())?;
         let root = instance(&name, options.key.as_deref())?;
@@ -109,15 +107,15 @@ impl<'p> Run<'p> {
         })
     }
 
-    /// The instance that it is about.
+    /// Returns the address of the main instance.
     pub fn root(&self) -> &Address {
         &self.root
     }
 
-    /// Runs a list of messages to its end. A message without a time comes at that of the one before.
+    /// Delivers the messages and runs to the end. A message without a time has the time of the previous one.
     ///
     /// # Errors
-    /// Times that go backwards; workers that go on without end.
+    /// Fails if the times are out of order or the workers exceed the turn limit.
     pub fn carry_out(self, messages: &[TimedMessage]) -> Result<(Vec<Event>, End), RunError> {
         let mut sandbox = self.begin()?;
         let mut last_ms = 0;
@@ -142,7 +140,7 @@ impl<'p> Run<'p> {
         Ok((sandbox.take_events(), end.unwrap_or_default()))
     }
 
-    /// Deploys the other workers, and then begins the instance.
+    /// Deploys the other workers, then starts the main instance.
     fn begin(&self) -> Result<Sandbox<Unanswered>, RunError> {
         let settings = Settings {
             now_ms: self.options.now_ms,
@@ -160,7 +158,7 @@ impl<'p> Run<'p> {
     }
 }
 
-/// Starts an instance and gives it its name. What waited for the name goes to it.
+/// Starts an instance and deploys its name, so that messages queued for the name reach it.
 pub(crate) fn begin<O: Outside>(
     sandbox: &mut Sandbox<O>,
     program: &Program,
@@ -174,7 +172,7 @@ pub(crate) fn begin<O: Outside>(
         sandbox.start(program, root, config.clone())?;
         let end = sandbox.end_of(program, root)?;
         let has_ended = end.is_some_and(|end| end.status != Status::Waiting);
-        // Its name would begin it once more, without the config.
+        // Deploying the name would start the daemon again, without the config.
         if begins_by_itself && has_ended {
             return Ok(());
         }
@@ -182,12 +180,12 @@ pub(crate) fn begin<O: Outside>(
     sandbox.deploy(program, &[root.name()])
 }
 
-/// The instance of a worker with a key, or with that of a worker without `key`.
+/// Returns the address of an instance, using the default key if none is given.
 pub(crate) fn instance(worker: &str, key: Option<&str>) -> Result<Address, AddressError> {
     Address::instance(Namespace::default(), worker, key.unwrap_or(DEFAULT_KEY))
 }
 
-/// The worker to run: the one that was asked for, or the only one.
+/// Returns the requested worker, or the only exported one.
 pub(crate) fn named_worker(program: &Program, asked: Option<&str>) -> Result<String, RunError> {
     let exported = program.workers().filter(|worker| worker.exported);
     let exported: Vec<&str> = exported.map(|worker| worker.name.as_str()).collect();
@@ -195,7 +193,7 @@ pub(crate) fn named_worker(program: &Program, asked: Option<&str>) -> Result<Str
         let quoted: Vec<String> = exported.iter().map(|name| format!("`{name}`")).collect();
         quoted.join(", ")
     };
-    // A reactive function is read by a worker, which is what a run is about.
+    // Prefer workers to the reactive functions that they read.
     let is_reactive = |name: &&str| {
         let worker = program.worker(name);
         worker.is_some_and(|worker| worker.options.reactive)

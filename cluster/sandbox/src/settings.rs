@@ -1,31 +1,30 @@
-//! What a sandbox begins with, what it is given, and why it cannot go on.
+//! Settings, errors and injected messages of a sandbox.
 //!
-//! Before it: whoever uses a sandbox. After it: the driver. Guarantees: the defaults are those of a cluster, but for
-//! circles of workers, which end earlier. Leaves to others: what follows.
+//! The defaults match those of a cluster, except that message cycles are stopped sooner.
 
 use cluster::{Refusal, ShardError};
 use transport::{Address, EncodeError};
 use vm::{Data, Intent, Limits};
 
-/// What a sandbox begins with.
+/// Settings of a sandbox.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// The virtual clock's start, in milliseconds since 1970.
     pub now_ms: u64,
-    /// What chance comes from.
+    /// The random seed.
     pub seed: u64,
-    /// What turns may use.
+    /// Resource limits for turns.
     pub limits: Limits,
-    /// How many messages may cause one another without anything from outside: a circle of workers ends here.
+    /// Maximum length of a causal chain of messages. Stops workers that message each other in a cycle.
     pub chain_hops: u32,
-    /// How many turns may follow from one input or at one moment.
+    /// Maximum number of turns per input or point in virtual time.
     pub turns_max: u64,
-    /// The version of [`vm::semantics`] that the shard follows.
+    /// The [`vm::semantics`] version of the shard.
     pub semantics: u32,
 }
 
 impl Default for Settings {
-    /// From 2000-01-01T00:00Z.
+    /// Starts the clock at 2000-01-01T00:00Z.
     fn default() -> Settings {
         Settings {
             now_ms: 946_684_800_000,
@@ -38,35 +37,37 @@ impl Default for Settings {
     }
 }
 
-/// Why a sandbox cannot go on.
+/// An error that stops a sandbox.
 #[derive(Debug, thiserror::Error)]
 pub enum SandboxError {
     /// The shard's state cannot be read or written.
     #[error(transparent)]
     Shard(#[from] ShardError),
-    /// The shard refuses what it was asked.
+    /// The shard rejected a command.
     #[error("{}: {}", .0.code, .0.message)]
     Refused(Refusal),
-    /// What was given is larger than what travels between shards.
-    #[error("what was given is too large: {0}")]
+    /// An input exceeds the size limit for messages between shards.
+    #[error("the input is too large: {0}")]
     TooLarge(#[from] EncodeError),
-    /// Turns follow one another at one moment, without end.
-    #[error("more than {turns_max} turns followed at one moment: workers go on without end")]
+    /// The workers exceeded [`Settings::turns_max`].
+    #[error(
+        "more than {turns_max} turns ran without time advancing; check the workers for an endless loop"
+    )]
     Endless {
-        /// How many turns were allowed.
+        /// The limit.
         turns_max: u64,
     },
 }
 
-/// Something that the user of the sandbox says, as a client, a worker or a service.
+/// A message that the user of the sandbox sends as a client, worker or service.
 #[derive(Clone, Debug)]
 pub struct Given {
     /// An instance, or a bare name.
     pub to: Address,
-    /// Who says it; none: a client.
+    /// The sender, or `None` for a client.
     pub from: Option<Address>,
-    /// What was said.
+    /// The message body.
     pub body: Data,
-    /// A message, a question, an answer, or what a source tells.
+    /// The kind of message: one-way, call, reply or source update.
     pub intent: Intent,
 }

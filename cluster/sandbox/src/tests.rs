@@ -1,4 +1,4 @@
-//! Unit tests of the driver: circles, services, time, what a run shows of a cluster.
+//! Tests the driver: message cycles, service retries, time and `run`.
 
 use cluster::dispatch::{Dispatch, ServiceError, Word};
 use cluster::message::Body;
@@ -64,7 +64,7 @@ fn turns_without_end_at_one_moment_are_an_error() {
     );
 }
 
-/// Answers the third attempt, and notes when it was asked.
+/// Replies to the third attempt, and records every attempt.
 #[derive(Default)]
 struct Slow(Vec<(u32, u64)>);
 
@@ -91,12 +91,12 @@ fn a_service_is_asked_as_often_as_by_a_cluster() {
     let ask = Address::parse(Namespace::default(), "Ask/a").unwrap();
     sandbox.start(&program, &ask, Data::Undefined).unwrap();
     sandbox.advance(0).unwrap();
-    assert_eq!(sandbox.next_due_ms(), Some(30_000), "after a silence");
+    assert_eq!(sandbox.next_due_ms(), Some(30_000), "after a timeout");
     sandbox.advance(30_000).unwrap();
     assert_eq!(
         sandbox.next_due_ms(),
         Some(30_400),
-        "after an error that may pass"
+        "after a transient error"
     );
     sandbox.advance(30_400).unwrap();
     let end = sandbox.end_of(&program, &ask).unwrap().unwrap();

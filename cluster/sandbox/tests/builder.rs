@@ -1,4 +1,4 @@
-//! Workers from Rust (`compiler::builder`) do what their scripts would do. The builder comes before it, a sandbox after it.
+//! Tests that workers built in Rust with `compiler::builder` behave like the equivalent scripts.
 #![allow(clippy::unwrap_used)]
 
 use compiler::builder::{Expr, Module, Object, act, list, reactive, service, value_of};

@@ -1,8 +1,7 @@
-//! Gives each instance of a recording what it was given, in the same order, at the same time and with the same chance.
+//! Replays each recorded instance with its recorded inputs, order, times and random seeds.
 //!
-//! Before it: a recording, and scripts: those that were recorded, or others. After it: what each step led to, for a new
-//! recording or to be compared. Guarantees: the same scripts do the same. Leaves to others: what follows where other
-//! scripts do something else (`anew`).
+//! Unchanged scripts produce the same results. Messages are not delivered between instances; `simulate` does that for
+//! changed scripts.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,42 +16,41 @@ use super::scripts::Scripts;
 use super::{Call, Ended, Input, Outcome, Recording, RecordingError, Said, Sent, State, Step};
 use crate::Status;
 
-/// Finds the program of a run: by the step with which it begins, and the name of its worker.
+/// Looks up the program of a run by its first step and its worker name.
 pub type Programs<'a> = dyn Fn(&Step, &str) -> Option<Arc<Program>> + 'a;
 
-/// Recorded instances that take their inputs again.
+/// Replays recorded instances step by step.
 pub struct Again<'a> {
     programs: &'a Programs<'a>,
     limits: Limits,
     actors: BTreeMap<String, Actor>,
 }
 
-/// What a step led to.
+/// The result of replaying one step.
 #[derive(Clone, Debug)]
 pub struct Done {
     /// How the turn ended.
     pub outcome: Outcome,
-    /// Why it failed, with the places in the scripts.
+    /// The error with its script stack, if the turn failed.
     pub error: Option<ScriptError>,
-    /// What it sent.
+    /// The messages that the turn sent.
     pub sent: Vec<Sent>,
-    /// A hash of the state that it left.
+    /// Hash of the state after the turn.
     pub left: String,
-    /// The file and line of the command that changed the state last; empty where none did.
+    /// File and line of the last command that changed the state; empty if none did.
     pub changed_at: String,
 }
 
-/// One instance.
 struct Actor {
     program: Arc<Program>,
     worker: Worker,
     status: Status,
-    /// The timers that it has set, with when they are due.
+    /// Due times of its pending timers.
     timers: BTreeMap<u64, u64>,
 }
 
 impl<'a> Again<'a> {
-    /// Nothing has begun yet.
+    /// Creates a replay in which no instance has started.
     #[must_use]
     pub fn new(programs: &'a Programs<'a>) -> Again<'a> {
         Again {
@@ -62,7 +60,7 @@ impl<'a> Again<'a> {
         }
     }
 
-    /// Lets an instance go on from the middle of its run.
+    /// Adds an instance that is in the middle of its run.
     pub(super) fn stand(&mut self, instance: &str, program: &Arc<Program>, worker: Worker) {
         let actor = Actor {
             program: Arc::clone(program),
@@ -73,10 +71,10 @@ impl<'a> Again<'a> {
         self.actors.insert(instance.to_owned(), actor);
     }
 
-    /// Plays a whole recording, and writes down what each step leads to.
+    /// Replays a whole recording and stores the result of each step in it.
     ///
     /// # Errors
-    /// A worker that the scripts do not have, a value that is none.
+    /// Fails if the scripts lack a recorded worker or a recorded value is invalid.
     pub fn record(mut self, recording: &mut Recording) -> Result<(), RecordingError> {
         let mut scripts = Scripts::default();
         for step in &mut recording.steps {
@@ -91,17 +89,17 @@ impl<'a> Again<'a> {
         Ok(())
     }
 
-    /// Gives an instance its next input.
+    /// Replays the next step of an instance.
     ///
     /// # Errors
-    /// As for [`Again::record`].
+    /// See [`Replay::record`].
     pub fn step(&mut self, step: &Step) -> Result<Done, RecordingError> {
         if let Input::Start { worker, .. } | Input::Restart { worker, .. } = &step.input {
             let actor = self.begin(step, worker)?;
             self.actors.insert(step.of.clone(), actor);
         }
         let actor = self.actors.get_mut(&step.of).ok_or_else(|| {
-            let what = format!("the first step of {} is no start", step.of);
+            let what = format!("the first recorded step of {} is not a start", step.of);
             RecordingError::Unreadable(what)
         })?;
         let Some(input) = input(&step.input)? else {
@@ -138,7 +136,7 @@ impl<'a> Again<'a> {
         })
     }
 
-    /// How each instance stands now.
+    /// Returns the current status and state of each instance.
     #[must_use]
     pub fn ended(&self) -> Vec<Ended> {
         let ended = self.actors.iter().map(|(instance, actor)| Ended {
@@ -149,19 +147,18 @@ impl<'a> Again<'a> {
         ended.collect()
     }
 
-    /// Whether an instance waits, or how it ended.
     pub(super) fn status(&self, instance: &str) -> Status {
         let actor = self.actors.get(instance);
         actor.map_or(Status::Waiting, |actor| actor.status)
     }
 
-    /// The timers of an instance that waits, with when they are due.
+    /// Returns the due times of an instance's pending timers.
     pub(super) fn timers(&self, instance: &str) -> BTreeMap<u64, u64> {
         let actor = self.actors.get(instance);
         actor.map(|actor| actor.timers.clone()).unwrap_or_default()
     }
 
-    /// An instance between two turns, with its program.
+    /// Returns an instance's worker between two turns, and its program.
     #[must_use]
     pub fn worker(&self, instance: &str) -> Option<(&Worker, &Program)> {
         let actor = self.actors.get(instance)?;
@@ -216,7 +213,6 @@ impl Actor {
         }
     }
 
-    /// A hash of its state.
     fn left(&self) -> String {
         let mut hasher = blake3::Hasher::new();
         for state in self.worker.open_states() {
@@ -226,7 +222,7 @@ impl Actor {
         hasher.finalize().to_hex()[..8].to_owned()
     }
 
-    /// Whether the run goes on after a failure.
+    /// Returns whether the run continues after this failure.
     fn goes_on(&self, error: &ScriptError, limits: &Limits) -> bool {
         let name = self.worker.name();
         let worker = self.program.worker(name);
@@ -235,7 +231,7 @@ impl Actor {
     }
 }
 
-/// Notes which timers a run has set, and which it needs no longer.
+/// Applies the timer effects of a turn to `timers`.
 pub(super) fn keep_timers(timers: &mut BTreeMap<u64, u64>, effects: &[Effect]) {
     for effect in effects {
         match effect {
@@ -246,7 +242,7 @@ pub(super) fn keep_timers(timers: &mut BTreeMap<u64, u64>, effects: &[Effect]) {
     }
 }
 
-/// The open states of a run, as they are kept.
+/// Returns the open states of a run in their recorded form.
 pub(super) fn states(worker: &Worker, program: &Program) -> Vec<State> {
     let states = worker.kept_states(program).into_iter();
     let states = states.map(|state| State {
@@ -256,10 +252,10 @@ pub(super) fn states(worker: &Worker, program: &Program) -> Vec<State> {
     states.collect()
 }
 
-/// What a timer is among what was sent: after how long it fires is its target.
+/// The [`Sent`] kind of a timer. Its `to` field holds the delay.
 pub(super) const TIMER: &str = "timer";
 
-/// What a turn sent, and the timers that it set, with the lines of the commands.
+/// Returns the messages and timers of a turn, each with the line of its command.
 pub(super) fn sent(program: &Program, shown: &ShownTurn, now_ms: u64) -> Vec<Sent> {
     let effects = shown.turn.effects.iter().zip(&shown.places);
     let sent = effects.filter_map(|(effect, place)| {
@@ -301,12 +297,12 @@ pub(super) fn sent(program: &Program, shown: &ShownTurn, now_ms: u64) -> Vec<Sen
     sent.collect()
 }
 
-/// The command that changed the state last.
+/// Returns the location of the last command that changed the state.
 fn changed_at(program: &Program, before: &Worker, shown: &ShownTurn) -> String {
     let mut states = &before.open_states();
     let mut changed = None;
     for command in &shown.commands {
-        // A block that opens or closes changes no state.
+        // Opening or closing a `withState` block does not count as a change.
         if command.states.len() == states.len() && command.states != *states {
             changed = Some(command.offset);
         }
@@ -315,14 +311,14 @@ fn changed_at(program: &Program, before: &Worker, shown: &ShownTurn) -> String {
     changed.map_or_else(String::new, |offset| line(program, offset))
 }
 
-/// The file and line of a command.
+/// Formats the location of a command as `FILE:LINE`.
 fn line(program: &Program, offset: u32) -> String {
     let found = program.sources().locate(offset);
     let found = found.map(|(source, position)| format!("{}:{}", source.name, position.line));
     found.unwrap_or_default()
 }
 
-/// What a message is to people; none for what the runtime says.
+/// Returns the displayed kind of a message, or `None` for the runtime's internal messages.
 pub(super) fn kind_of(intent: Intent) -> Option<&'static str> {
     match intent {
         Intent::Tell
@@ -348,7 +344,7 @@ fn target(to: &Target) -> String {
     }
 }
 
-/// `NAME/KEY` as scripts know it.
+/// Parses `NAME/KEY` or `NAME` as a script address.
 pub(super) fn address(text: &str) -> vm::Address {
     match text.split_once('/') {
         Some((name, key)) => vm::Address::keyed(name, key),
@@ -356,7 +352,7 @@ pub(super) fn address(text: &str) -> vm::Address {
     }
 }
 
-/// What a run is given; none where it was ended from outside.
+/// Converts a recorded input to a VM input. Returns `None` if the run was ended externally.
 pub(super) fn input(input: &Input) -> Result<Option<vm::Input>, RecordingError> {
     let data = |said: &Said| said.data().map_err(RecordingError::Unreadable);
     let sender = |from: &Option<String>| from.as_deref().map(address);

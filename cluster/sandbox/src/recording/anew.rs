@@ -1,8 +1,7 @@
-//! Gives other code what came from outside the recorded instances, and lets happen what follows.
+//! Runs changed scripts against a recording's external inputs.
 //!
-//! Before it: a recording, and scripts that do something else than those that were recorded. After it: how the instances
-//! stand at the end, and what they sent. Guarantees: clients, services and the clock say what they had said, at the same
-//! times. Leaves to others: questions that were not recorded.
+//! Clients, services and the clock repeat their recorded inputs at the recorded times. Messages between recorded
+//! instances are produced by the new scripts. The caller handles calls that have no recorded reply.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,39 +20,39 @@ use super::standing::{Standing, states};
 use super::{Input, Recording, RecordingError, Said, State, Step};
 use crate::{Event, Given, Sandbox, SandboxError, Settings};
 
-/// Moments at which something happens, and messages, that there may be.
+/// Limits on the rounds and events of one simulation.
 const ROUNDS_MAX: u64 = 20_000;
 const EVENTS_MAX: usize = 200_000;
-/// Turns that may follow at one moment.
+/// Limit on the turns at one virtual time.
 const TURNS_MAX: u64 = 100_000;
 
-/// A recording that is played anew.
+/// A simulation of a recording in a sandbox.
 pub struct Anew {
     pub(super) sandbox: Sandbox<Asking>,
-    /// What came from outside, the last first.
+    /// Remaining external inputs, in reverse order.
     pub(super) inputs: Vec<Step>,
     pub(super) began_ms: u64,
     /// The time of the last recorded step, in virtual milliseconds.
     pub(super) ends_ms: u64,
-    /// The names that are served.
+    /// The deployed worker names.
     pub(super) names: BTreeSet<String>,
     pub(super) runs: Arc<Runs>,
     pub(super) programs: BTreeMap<String, Arc<Program>>,
     pub(super) answers: Answers,
     pub(super) due: Vec<Due>,
     pub(super) open: Vec<Question>,
-    /// Recorded questions that were asked again, and had never been answered.
+    /// Repeated calls that had no reply in the recording.
     pub(super) unanswered: Vec<Question>,
     pub(super) events: Vec<Event>,
-    /// How often it has gone on.
+    /// Iterations of the main loop so far.
     pub(super) rounds: u64,
-    /// Whether somebody has given it up.
+    /// Set to abort the simulation.
     pub(super) is_given_up: Arc<AtomicBool>,
 }
 
-/// An answer or a progress note on its way.
+/// A scheduled reply or progress report.
 pub(super) struct Due {
-    /// When it comes, in virtual milliseconds.
+    /// Delivery time in virtual milliseconds.
     at_ms: u64,
     question: Question,
     body: Data,
@@ -61,10 +60,10 @@ pub(super) struct Due {
 }
 
 impl Anew {
-    /// A sandbox in which nothing has happened yet.
+    /// Creates a simulation that has not processed any input.
     ///
     /// # Errors
-    /// A worker that the scripts do not have, a value that is none.
+    /// Fails if the scripts lack a recorded worker or a recorded value is invalid.
     pub fn new(recording: &Recording, programs: &Programs<'_>) -> Result<Anew, RecordingError> {
         let (runs, found) = runs(recording, programs)?;
         let began_ms = recording.steps.first().map_or(0, |step| step.time);
@@ -111,11 +110,11 @@ impl Anew {
         })
     }
 
-    /// Goes on to the next question that has no recorded answer; none: to the end, which is the time of the last recorded
-    /// step, or the last answer.
+    /// Runs until a worker makes a call that was not recorded, and returns that call. Returns `None` at the end: the
+    /// last recorded step or the last reply.
     ///
     /// # Errors
-    /// Workers that go on without end.
+    /// Fails if the simulation exceeds its limits or is aborted.
     pub fn go_on(&mut self) -> Result<Option<Question>, RecordingError> {
         loop {
             self.rounds += 1;
@@ -135,7 +134,7 @@ impl Anew {
             let next = input.into_iter().chain(answer).min();
             let until = next.unwrap_or(self.ends_ms);
             let timer = self.sandbox.next_due_ms();
-            // Recorded timers fired a little later than they were due: one of the same moment comes first.
+            // Recorded timers fired slightly after they were due, so a timer precedes an input with the same time.
             if let Some(due_ms) = timer.filter(|due_ms| *due_ms <= until) {
                 self.sandbox.advance(due_ms)?;
                 continue;
@@ -149,7 +148,7 @@ impl Anew {
         }
     }
 
-    /// Answers a question that was not recorded.
+    /// Replies to a call that was not recorded.
     pub fn answer(&mut self, question: Question, answer: Data) {
         let at_ms = self.sandbox.clock_ms;
         self.due.push(Due {
@@ -160,7 +159,7 @@ impl Anew {
         });
     }
 
-    /// Takes what happened, and finds recorded answers to what was asked.
+    /// Collects new events and schedules the recorded replies to new calls.
     fn look(&mut self) {
         let mut asked = std::mem::take(&mut self.sandbox.outside_mut().questions);
         let events = self.sandbox.take_events();
@@ -184,8 +183,8 @@ impl Anew {
         }
     }
 
-    /// A question to an instance that was not recorded, of a worker that was; or a child that was not, whose end is
-    /// waited for.
+    /// Returns the call in `event` if it targets an unrecorded instance of a recorded worker, or awaits the result of
+    /// an unrecorded child.
     fn question(&self, event: &Event) -> Option<Question> {
         let (from, to, message, call) = match event {
             Event::Sent {
@@ -298,7 +297,7 @@ impl Anew {
         })?)
     }
 
-    /// Starts an instance, unless another has: by spawning it, or by a message.
+    /// Starts an instance, unless a spawn or a message has already started it.
     fn start(&mut self, instance: &Address, config: Data) -> Result<(), RecordingError> {
         let view = self.view(instance)?;
         if view.is_some_and(|view| view.status == InstanceStatus::Running) {
@@ -316,10 +315,10 @@ impl Anew {
         Ok(view.map_err(|error| SandboxError::from(ShardError::from(error)))?)
     }
 
-    /// How the recorded instances stand now.
+    /// Returns the current status and state of the recorded instances.
     ///
     /// # Errors
-    /// The sandbox's own state cannot be read.
+    /// Fails if the sandbox's state cannot be read.
     pub fn standing(&self) -> Result<Vec<Standing>, RecordingError> {
         let standing = self.programs.iter().map(|(instance, program)| {
             let address = address(instance)?;
@@ -339,14 +338,14 @@ impl Anew {
         standing.collect()
     }
 
-    /// What has happened.
+    /// Returns the events so far.
     #[must_use]
     pub fn events(&self) -> &[Event] {
         &self.events
     }
 }
 
-/// A sandbox whose runs are those that were recorded.
+/// Creates a sandbox whose runs use the recorded run ids and seeds.
 pub(super) fn sandbox(
     runs: Runs,
     now_ms: u64,
@@ -367,7 +366,7 @@ pub(super) fn address(text: &str) -> Result<Address, RecordingError> {
     address.map_err(|error| RecordingError::Unreadable(format!("`{text}`: {error}")))
 }
 
-/// The runs of a recording with their chance, and the program of each instance.
+/// Collects the recorded runs with their seeds, and the program of each instance.
 fn runs(
     recording: &Recording,
     programs: &Programs<'_>,

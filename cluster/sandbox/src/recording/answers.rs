@@ -1,7 +1,6 @@
-//! What services and instances that were not recorded had answered, for the same questions of other code.
+//! Recorded replies of services and unrecorded instances, matched to the calls of changed scripts.
 //!
-//! Before it: a recording. After it: `anew`, which gives the answers when they are due. Guarantees: equal questions get the
-//! recorded answers in their order, each once. Leaves to others: questions that nobody asked then.
+//! Equal calls receive the recorded replies in order, each reply once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,36 +12,35 @@ use super::{Input, Recording, RecordingError};
 use crate::Outside;
 use crate::event::data;
 
-/// A question to somebody who is not played.
+/// A call to a service or instance that is not simulated.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Question {
-    /// Who asks.
+    /// The caller.
     pub from: Address,
-    /// Who it is for.
+    /// The target.
     pub to: Address,
-    /// What was said.
+    /// The request body.
     pub message: Data,
     pub(super) call: CallId,
 }
 
-/// A question that was recorded.
 struct Asked {
     to: String,
     message: Data,
-    /// Its progress notes and its answer, if there was one, in order.
+    /// Its progress reports and its reply, if any, in order.
     responses: Vec<Response>,
 }
 
-/// A progress note or an answer that was recorded.
+/// A recorded progress report or reply.
 pub(super) struct Response {
-    /// Milliseconds after the question.
+    /// Milliseconds after the call.
     pub(super) after_ms: u64,
     pub(super) body: Data,
     pub(super) is_answer: bool,
 }
 
 impl Question {
-    /// The intent of its answer, or of a progress note.
+    /// Returns the intent of its reply or progress report.
     pub(super) fn intent(&self, is_answer: bool) -> Intent {
         match is_answer {
             true => Intent::Answer(self.call),
@@ -51,11 +49,11 @@ impl Question {
     }
 }
 
-/// The recorded questions that nobody has asked again.
+/// The recorded calls that have not been matched yet.
 pub(super) struct Answers(Vec<Asked>);
 
 impl Answers {
-    /// Those of a recording to whoever `is_played` does not say is played.
+    /// Collects the recorded calls whose target is not simulated.
     pub(super) fn of(
         recording: &Recording,
         is_played: &dyn Fn(&str) -> bool,
@@ -99,13 +97,13 @@ impl Answers {
         Ok(Answers(asked))
     }
 
-    /// Forgets the questions to services whose answers are overridden.
+    /// Removes the calls to services whose replies are overridden.
     pub(super) fn leave(&mut self, others: &BTreeMap<String, Data>) {
         self.0
             .retain(|asked| !others.contains_key(name_of(&asked.to)));
     }
 
-    /// What was answered to an equal question; none where nobody had asked it.
+    /// Removes and returns the responses to the first equal recorded call, if any.
     pub(super) fn take(&mut self, question: &Question) -> Option<Vec<Response>> {
         let to = question.to.to_string();
         let is_it = |asked: &Asked| asked.to == to && asked.message == question.message;
@@ -114,17 +112,17 @@ impl Answers {
     }
 }
 
-/// The name in `NAME` or `NAME/KEY`.
+/// Returns the `NAME` of `NAME` or `NAME/KEY`.
 fn name_of(address: &str) -> &str {
     address.split('/').next().unwrap_or_default()
 }
 
-/// Notes what services are asked.
+/// Collects the calls to services.
 #[derive(Default)]
 pub(super) struct Asking {
-    /// Questions that nobody has looked at.
+    /// Calls not yet processed by the simulation.
     pub(super) questions: Vec<Question>,
-    /// All names that somebody said something to, and that no worker has.
+    /// Names that received a message and belong to no deployed worker.
     pub(super) names: BTreeSet<String>,
 }
 
@@ -134,7 +132,7 @@ impl Outside for Asking {
         let (Some(call), Some(from)) = (request.call, request.from.clone()) else {
             return Some(Word::Answer(None));
         };
-        // An answer that takes long is waited for, not asked for again.
+        // Ignore retries: a slow recorded reply answers the first attempt.
         let question = Question {
             from,
             to: request.service.clone(),

@@ -1,7 +1,7 @@
-//! A recorded instance that has taken another script where it waited, and what comes to it there.
+//! A recorded instance that was migrated to a new program at one of its waits, and its remaining inputs.
 //!
-//! Before it: `survive`. After it: `fork`. Guarantees: children that it spawned later live again, and say what they say now;
-//! all others say what they had said. Leaves to others: what comes of it.
+//! Children that it spawned after that wait run again in the new program. All other senders repeat their recorded
+//! messages.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,25 +13,25 @@ use super::again::keep_timers;
 use super::fork::{Forking, Instead, Later, Stood, Subscription};
 use super::{Call, Input, Recording, Step};
 
-/// A worker that has taken the new program at one of its waits.
+/// A worker that was migrated to the new program at one of its waits.
 pub(super) struct Arrived {
-    /// The number of the step after which that was, among those of the instance.
+    /// Index, among the instance's steps, of the step that preceded the migration.
     pub(super) after: usize,
     pub(super) worker: Worker,
-    /// The timers that it has set, with when they are due.
+    /// Due times of its pending timers.
     timers: BTreeMap<u64, u64>,
     sources: Vec<Subscription>,
     numbers: Numbers,
 }
 
-/// The numbers of calls and subscriptions. A worker that moves subscribes again, and counts on from there.
+/// Maps recorded call and subscription numbers to current ones. Migration resubscribes, which shifts all later numbers.
 struct Numbers {
     run: [u8; 16],
-    /// How many there were before.
+    /// Numbers allocated before the migration.
     before: u64,
-    /// How many more there are now.
+    /// Numbers allocated by the migration.
     more: u64,
-    /// Subscriptions that were open, with their new numbers.
+    /// New numbers of the subscriptions that were open.
     again: BTreeMap<u64, u64>,
 }
 
@@ -67,7 +67,7 @@ impl Numbers {
 }
 
 impl Arrived {
-    /// `timers` are those that the worker had.
+    /// `timers` are the worker's timers before the migration.
     pub(super) fn new(
         after: usize,
         worker: &Worker,
@@ -89,7 +89,7 @@ impl Arrived {
         }
     }
 
-    /// A recorded step of the instance with the numbers that its calls and subscriptions have now.
+    /// Returns a recorded step with its calls and subscriptions renumbered.
     pub(super) fn counted(&self, step: &Step) -> Step {
         let mut step = step.clone();
         match &mut step.input {
@@ -103,8 +103,8 @@ impl Arrived {
         step
     }
 
-    /// The instance where it waits, and what it and its later children were given from there on.
-    /// `steps` are all of the instance.
+    /// Builds a fork at this wait, and a recording of the later inputs of the instance and of the children it spawned
+    /// afterwards. `steps` are all steps of the instance.
     pub(super) fn fork(
         &self,
         whole: &Recording,
@@ -120,7 +120,7 @@ impl Arrived {
         let later = whole.steps.iter();
         let later = later.skip_while(|step| !std::ptr::eq(*step, began));
         for step in later.skip(1) {
-            // A child begins with a step of its own, behind the one that spawned it.
+            // A child's first step comes after the step that spawned it.
             if step.input.begins() && is_child(step, &parts) {
                 parts.push((step.of.as_str(), Vec::new()));
             }
@@ -165,7 +165,7 @@ impl Arrived {
     }
 }
 
-/// Whether a run was spawned by one of these instances later.
+/// Returns whether one of the steps in `parts` spawned this run.
 fn is_child(begins: &Step, parts: &[(&str, Vec<Step>)]) -> bool {
     let spawned = |step: &Step| {
         let mut sent = step.sent.iter();
@@ -174,12 +174,12 @@ fn is_child(begins: &Step, parts: &[(&str, Vec<Step>)]) -> bool {
     parts.iter().any(|(_, later)| later.iter().any(spawned))
 }
 
-/// Whether an instance was given what it had sent itself.
+/// Returns whether the input is a message from the instance to itself.
 fn is_own(step: &Step) -> bool {
     step.input.from() == Some(&step.of)
 }
 
-/// How many messages an instance has sent to itself and not taken yet.
+/// Counts the messages that an instance has sent to itself and not yet processed.
 fn on_the_way(steps: &[&Step]) -> usize {
     let sent = steps.iter().flat_map(|step| {
         let sent = step.sent.iter();

@@ -1,10 +1,10 @@
-//! The name of a call as text: the run that calls, and the number of the call in it.
+//! The string form of a call id: `RUN-NUMBER`.
 
 use serde::{Deserialize, Serialize};
 use transport::RunId;
 use vm::CallId;
 
-/// A call, or a subscription.
+/// The id of a call or subscription.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct Call(pub CallId);
@@ -27,6 +27,6 @@ impl TryFrom<String> for Call {
         });
         parts
             .map(Call)
-            .ok_or_else(|| format!("`{text}` names no call"))
+            .ok_or_else(|| format!("invalid call id `{text}`"))
     }
 }

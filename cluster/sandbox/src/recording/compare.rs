@@ -1,7 +1,6 @@
-//! Where scripts do something else than what was recorded: the first message, end or state that differs.
+//! Finds the first message, outcome or state in which a replay differs from its recording.
 //!
-//! Before it: `again`, which gives them the recorded inputs. After it: the failure of a test. Guarantees: the difference is
-//! told of the worker that made it, not of those that it reached. Leaves to others: showing values.
+//! A difference is attributed to the worker that caused it, not to the recipients of its messages.
 
 use std::collections::BTreeMap;
 
@@ -10,40 +9,40 @@ use serde_json::Value;
 use super::again::{Again, Done, Programs, TIMER};
 use super::{Ended, Outcome, Recording, RecordingError, Sent, Step};
 
-/// Something that is not as recorded.
+/// A difference between a recording and its replay.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Difference {
-    /// Who did what, where and when.
+    /// A description that names the instance, step and line.
     pub what: String,
-    /// What was recorded; none: nothing.
+    /// The recorded value, if any.
     pub recorded: Option<Value>,
-    /// What came now.
+    /// The replayed value, if any.
     pub now: Option<Value>,
 }
 
 impl Recording {
-    /// The first difference between what was recorded and what these scripts do with the same inputs.
+    /// Replays the recording with `programs` and returns the first difference.
     ///
     /// # Errors
-    /// A worker that the scripts do not have, a value that is none.
+    /// Fails if the scripts lack a recorded worker or a recorded value is invalid.
     pub fn difference(
         &self,
         programs: &Programs<'_>,
     ) -> Result<Option<Difference>, RecordingError> {
         let mut again = Again::new(programs);
-        // Where the state of an instance was another one first: later differences come from there.
+        // The first step at which each instance's state differed: the likely cause of later differences.
         let mut since: BTreeMap<&str, String> = BTreeMap::new();
         for step in &self.steps {
             let done = again.step(step)?;
             let is_other = done.left != step.left;
-            // A state that only stayed as it was says nothing of the same step.
+            // If this step did not change the state, it cannot explain its own differing output.
             if is_other && !done.changed_at.is_empty() {
                 let place = place(step, &done.changed_at);
                 since.entry(&step.of).or_insert(place);
             }
             if let Some(mut difference) = otherwise(step, &done) {
                 let since = since.get(step.of.as_str());
-                let since = since.map(|since| format!("\nits state is another since {since}"));
+                let since = since.map(|since| format!("\nits state has differed since {since}"));
                 difference.what.extend(since);
                 return Ok(Some(difference));
             }
@@ -64,7 +63,7 @@ impl Recording {
     }
 }
 
-/// What a step sent, or how it ended, where that is not as recorded.
+/// Returns the difference in a step's messages or outcome, if any.
 pub(super) fn otherwise(step: &Step, done: &Done) -> Option<Difference> {
     sending(step, &done.sent).or_else(|| ending(step, &done.outcome))
 }
@@ -77,7 +76,6 @@ fn place(step: &Step, line: &str) -> String {
     format!("{} at step {}{line}", step.of, step.step)
 }
 
-/// What a step sent.
 fn sending(step: &Step, now: &[Sent]) -> Option<Difference> {
     let same = |one: &Sent, other: &Sent| {
         (&one.kind, &one.to, &one.message) == (&other.kind, &other.to, &other.message)
@@ -89,19 +87,19 @@ fn sending(step: &Step, now: &[Sent]) -> Option<Difference> {
             (Some(recorded), Some(now))
                 if (&recorded.kind, &recorded.to) == (&now.kind, &now.to) =>
             {
-                (format!("another {}", told(now)), &now.line)
+                (format!("a different {}", told(now)), &now.line)
             }
             (Some(recorded), Some(now)) => {
                 let what = format!("a {} instead of a {}", told(now), told(recorded));
                 (what, &now.line)
             }
-            (None, Some(now)) => (format!("a {} more", told(now)), &now.line),
+            (None, Some(now)) => (format!("an additional {}", told(now)), &now.line),
             (Some(recorded), None) => (format!("no {}", told(recorded)), &recorded.line),
             (None, None) => return None,
         };
         let shown = |sent: &Sent| sent.message.shown();
         return Some(Difference {
-            what: format!("{} makes {what}", place(step, line)),
+            what: format!("{} produces {what}", place(step, line)),
             recorded: recorded.map(shown),
             now: now.map(shown),
         });
@@ -109,7 +107,7 @@ fn sending(step: &Step, now: &[Sent]) -> Option<Difference> {
     None
 }
 
-/// What is sent, in words.
+/// Describes a message or timer.
 fn told(sent: &Sent) -> String {
     let what = match sent.kind.as_str() {
         TIMER => return format!("timer of {}", sent.to),
@@ -120,10 +118,9 @@ fn told(sent: &Sent) -> String {
     format!("{what} to {}", sent.to)
 }
 
-/// How a turn ended.
 fn ending(step: &Step, now: &Outcome) -> Option<Difference> {
     (step.outcome != *now).then(|| Difference {
-        what: format!("{} ends its turn otherwise", place(step, "")),
+        what: format!("{} ends its turn with a different outcome", place(step, "")),
         recorded: Some(ended(&step.outcome)),
         now: Some(ended(now)),
     })
@@ -131,8 +128,8 @@ fn ending(step: &Step, now: &Outcome) -> Option<Difference> {
 
 fn ended(outcome: &Outcome) -> Value {
     match outcome {
-        Outcome::Waiting => "it waits".into(),
-        Outcome::Killed => "it is killed".into(),
+        Outcome::Waiting => "waiting".into(),
+        Outcome::Killed => "killed".into(),
         Outcome::Completed(result) => serde_json::json!({ "completed": result.shown() }),
         Outcome::Failed { code, message } => {
             serde_json::json!({ "failed": format!("{code}: {message}") })
@@ -140,7 +137,7 @@ fn ended(outcome: &Outcome) -> Value {
     }
 }
 
-/// How an instance stands at the end; `since` says where its state was another one first.
+/// Compares the final states of an instance. `since` is the step at which the state first differed.
 fn standing(recorded: &Ended, now: &Ended, since: Option<&String>) -> Option<Difference> {
     let shown = |ended: &Ended| {
         let states = ended.state.iter().map(|state| state.value.shown());
@@ -150,8 +147,8 @@ fn standing(recorded: &Ended, now: &Ended, since: Option<&String>) -> Option<Dif
         }
     };
     let what = match since {
-        Some(since) => format!("{since} leaves another state; at the end it is"),
-        None => format!("{} has another state at the end", now.instance),
+        Some(since) => format!("{since} produces a different state; the final state is"),
+        None => format!("{} has a different final state", now.instance),
     };
     (recorded != now).then(|| Difference {
         what,

@@ -1,4 +1,4 @@
-//! Compares what a fork did with what the instances really did.
+//! Compares the result of a fork with the actual history.
 //!
 //! Messages are compared per sender, because the order between senders is not recorded.
 
@@ -10,11 +10,11 @@ use crate::Status;
 /// The messages of two runs, split at each sender's first difference.
 #[derive(Debug)]
 pub struct Comparison<'a> {
-    /// How many messages are equal in both.
+    /// The number of messages that are equal in both.
     pub same: usize,
-    /// The rest of the real messages.
+    /// The remaining actual messages.
     pub then: Vec<&'a Emitted>,
-    /// The rest of the fork's messages.
+    /// The remaining messages of the fork.
     pub now: Vec<&'a Emitted>,
 }
 
@@ -52,7 +52,7 @@ impl<'a> Comparison<'a> {
     }
 }
 
-/// The recorded instances whose messages, state or status differ.
+/// Returns the recorded instances whose messages, state or status differ.
 pub(super) fn diverging(then: &Played, now: &Played) -> BTreeSet<String> {
     let messages = Comparison::new(then, now);
     let senders = messages.then.iter().chain(&messages.now);
@@ -82,7 +82,7 @@ fn by_sender(played: &Played) -> BTreeMap<&str, Vec<&Emitted>> {
     senders
 }
 
-/// History has the name that a message was sent to, and the sandbox has the instance that it reached.
+/// History has the name that a message was sent to, while the sandbox has the instance that received it.
 fn is_same(then: &Emitted, now: &Emitted) -> bool {
     let is_routed = !then.to.contains('/') && now.to.split('/').next() == Some(&then.to);
     (then.to == now.to || is_routed) && (then.kind, &then.message) == (now.kind, &now.message)

@@ -1,8 +1,7 @@
-//! The engine of a recording that is played anew: scripts with the run ids and the chance that were recorded, so that ids
-//! which they make are the recorded ones; and silence for instances that were not recorded.
+//! The script engine for simulating a recording.
 //!
-//! Before it: the sandbox's shard. After it: the engine of scripts. Guarantees: an instance that is no part of the recording
-//! does nothing. Leaves to others: what the silent ones are known to have said (`anew`).
+//! Runs use their recorded run ids and seeds, so generated ids match the recorded ones. Instances that are not in the
+//! recording do nothing; `simulate` supplies their recorded messages.
 
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,58 +20,58 @@ use vm::reactive::Part;
 use vm::schedule::Schedule;
 use vm::{CallId, Counts, Limits, Worker};
 
-use super::{Input as Given, Step};
+use super::{Input as RecordedInput, Step};
 
-/// What the snapshot of a silent instance is.
+/// The snapshot of an unrecorded instance.
 const SILENT: &[u8] = b"not recorded";
 
 /// An id or a seed.
 type Bytes16 = [u8; 16];
 
-/// What was recorded of runs.
+/// The recorded run ids, seeds and timer times.
 #[derive(Default)]
 pub(super) struct Runs {
     /// The instances of the recording.
     pub(super) instances: BTreeSet<String>,
     /// Their runs, in order.
     pub(super) begun: Mutex<BTreeMap<String, Vec<Begun>>>,
-    /// Seed and input id of a turn, by the run and the turns before it.
+    /// Seed and input id of each turn, by run and number of preceding turns.
     pub(super) chances: BTreeMap<(Bytes16, u64), (Bytes16, Bytes16)>,
-    /// When timers fired, by the run and their numbers: a little later than they were due.
+    /// Actual firing time of each timer, by run and timer number. Timers fire slightly after they are due.
     pub(super) fired: BTreeMap<(Bytes16, u64), u64>,
-    /// What sources told, by the run, the number of the subscription and the version.
+    /// Recorded source updates, as run, subscription number and version.
     pub(super) told: BTreeSet<(Bytes16, u64, u64)>,
 }
 
-/// How much later than it is due a timer may have fired, and still be the same one.
+/// The maximum delay at which a recorded firing still counts as the same timer.
 const LATE_MS_MAX: u64 = 1000;
 
-/// How a run began.
+/// The starting point of a run.
 #[derive(Clone, Default)]
 pub(super) struct Begun {
     pub(super) run: [u8; 16],
-    /// Of a run that goes on for another: its states, and where it counts from.
+    /// For a restart: the states and counters carried over from the previous run.
     pub(super) left: Option<(Vec<KeptState>, Counts)>,
-    /// Of a run that is in the middle: its snapshot, and the timers and subscriptions that it waits with.
+    /// For a run in progress: its snapshot, and its pending timers and subscriptions.
     pub(super) stood: Option<(Bytes, Vec<Effect>)>,
 }
 
 impl Runs {
-    /// Notes what belongs to a step: its chance, by the turns of the run before it, and when its timer fired.
+    /// Stores a step's seed and timer firing or source update. `turns` is the number of preceding turns of the run.
     pub(super) fn note(&mut self, step: &Step, turns: u64) {
         let run = step.run.0;
         let chance = (step.seed.0, step.id.0);
         self.chances.entry((run, turns)).or_insert(chance);
         match step.input {
-            Given::Timer { timer } => drop(self.fired.insert((run, timer), step.time)),
-            Given::Told { watch, version, .. } => {
+            RecordedInput::Timer { timer } => drop(self.fired.insert((run, timer), step.time)),
+            RecordedInput::Told { watch, version, .. } => {
                 self.told.insert((run, watch.0.number, version));
             }
             _ => {}
         }
     }
 
-    /// Whether a source says this, or only the sandbox, where it is not.
+    /// Returns `false` for a source update that the sandbox generated only because the source is not simulated.
     fn says(&self, run: Bytes16, input: &Input<'_>) -> bool {
         let Input::Told {
             watch,
@@ -87,7 +86,7 @@ impl Runs {
         is_played || self.told.contains(&(run, watch.number, *version))
     }
 
-    /// Whether an instance was recorded, or is made by one that was.
+    /// Returns whether an instance was recorded or has a generated key, as spawned children do.
     pub(super) fn has(&self, address: &Address) -> bool {
         let is_made = |key: &str| key.starts_with(MADE_KEY_PREFIX);
         self.instances.contains(&address.to_string()) || address.key().is_some_and(is_made)
@@ -100,7 +99,7 @@ impl Runs {
     }
 }
 
-/// Makes programs whose runs are those of a recording.
+/// Loads programs whose runs use the recorded ids and seeds.
 pub(super) struct RecordedEngine(pub(super) Arc<Runs>);
 
 impl Engine for RecordedEngine {
@@ -154,7 +153,7 @@ impl Program for Recorded {
         self.script.gives_up(worker, thrown, limits)
     }
 
-    /// Starts by the clock are in the recording.
+    /// Scheduled starts are already in the recording.
     fn schedule(&self, _: &str) -> Option<&Schedule> {
         None
     }
@@ -205,14 +204,14 @@ impl Program for Recorded {
     }
 }
 
-/// A run of the recording; without one inside, an instance that was not recorded.
+/// A run of the recording. `inner` is `None` for an unrecorded instance.
 struct RecordedRun {
     inner: Option<Box<dyn Run>>,
     run: [u8; 16],
     turns: u64,
-    /// The states that its first turn begins with.
+    /// The states that its first turn starts with.
     left: Option<Vec<KeptState>>,
-    /// The timers and subscriptions that it had: it is in the middle, and its start does nothing else.
+    /// For a run in progress: the timers and subscriptions to restore, which is all that its first turn does.
     waits_with: Option<Vec<Effect>>,
     runs: Arc<Runs>,
 }
@@ -246,7 +245,7 @@ impl Run for RecordedRun {
                 outbox,
                 states,
             },
-            // The shard knows the run by another id.
+            // The shard knows the run by a different id.
             (
                 Input::Told {
                     watch,
@@ -339,7 +338,7 @@ impl Run for RecordedRun {
     }
 }
 
-/// A turn that did nothing.
+/// Returns the result of a turn without effects.
 fn waiting() -> Ran {
     Ran {
         end: End::Waiting,

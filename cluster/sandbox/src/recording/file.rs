@@ -1,7 +1,6 @@
-//! The file of a recording: JSON with a step on each line, so that a version control shows what changed.
+//! The format of `NAME.story.json`: JSON with one step per line, for readable diffs.
 //!
-//! Before it: a recording. After it: `NAME.story.json`. Guarantees: what was cut off or changed by hand is told from what
-//! was recorded; another order or indentation is no change. Leaves to others: reading and writing files.
+//! A checksum detects truncation and manual edits. It ignores key order and whitespace.
 
 use serde_json::{Value, json};
 
@@ -9,10 +8,10 @@ use super::{Recording, RecordingError};
 
 /// The format that this version writes.
 const FORMAT: u64 = 1;
-/// Scripts have a checksum of their own: versions that do not know them play the rest.
+/// Scripts have a separate checksum, so that versions that predate them can still replay the rest.
 const SCRIPTS_CHECKSUM: &str = "scripts_checksum";
 
-/// The text of the file.
+/// Serializes a recording.
 #[must_use]
 pub fn write(recording: &Recording) -> String {
     let whole = serde_json::to_value(recording).unwrap_or_default();
@@ -37,29 +36,33 @@ pub fn write(recording: &Recording) -> String {
     )
 }
 
-/// What every version plays, and its checksum covers.
+/// Returns the parts that every version replays and that the main checksum covers.
 fn played(whole: &Value) -> Value {
     json!({ "instances": whole["instances"], "steps": whole["steps"] })
 }
 
-/// Reads the text of a file.
+/// Parses a recording.
 ///
 /// # Errors
-/// It is no recording, one of a later version, or one that was cut off or changed.
+/// Fails if the text is not a recording, has a newer format, or was truncated or modified.
 pub fn read(text: &str) -> Result<Recording, RecordingError> {
     let unreadable = |what: String| RecordingError::Unreadable(what);
-    let whole: Value = serde_json::from_str(text)
-        .map_err(|error| unreadable(format!("this is no JSON, or only a part of it: {error}")))?;
+    let whole: Value = serde_json::from_str(text).map_err(|error| {
+        unreadable(format!(
+            "the recording is invalid or truncated JSON: {error}"
+        ))
+    })?;
     match whole["recording"].as_u64() {
         Some(FORMAT) => {}
         Some(other) => {
             return Err(unreadable(format!(
-                "the recording has format {other}, and this version reads format {FORMAT}: record it again, or update troupe"
+                "the recording has format {other}, but this version reads format {FORMAT}; record it again or \
+                 update troupe"
             )));
         }
         None => {
             return Err(unreadable(
-                "this is no recording: `troupe record` makes one".to_owned(),
+                "not a recording; create one with `troupe record`".to_owned(),
             ));
         }
     }
@@ -68,7 +71,8 @@ pub fn read(text: &str) -> Result<Recording, RecordingError> {
     let scripts = whole.get("scripts");
     let has_scripts = scripts.is_none_or(|scripts| is_whole(SCRIPTS_CHECKSUM, scripts));
     if !is_whole("checksum", &parts) || !has_scripts {
-        let what = "the recording was changed after it was made, and no longer tells what happened: record it again";
+        let what =
+            "the recording was modified after it was created (checksum mismatch); record it again";
         return Err(unreadable(what.to_owned()));
     }
     if let Some(scripts) = scripts {
@@ -77,7 +81,7 @@ pub fn read(text: &str) -> Result<Recording, RecordingError> {
     serde_json::from_value(parts).map_err(|error| unreadable(error.to_string()))
 }
 
-/// A hash of a value: of what it says, not of how it is written.
+/// Hashes a JSON value independently of its formatting.
 fn checksum(value: &Value) -> String {
     let mut hasher = blake3::Hasher::new();
     hash(value, &mut hasher);
@@ -93,7 +97,7 @@ fn hash(value: &Value, hasher: &mut blake3::Hasher) {
     match value {
         Value::Null => part(0, &[]),
         Value::Bool(truth) => part(1, &[u8::from(*truth)]),
-        // Numbers of the language: 1 and 1.0 are one.
+        // Hash as a script number, so that 1 and 1.0 are equal.
         Value::Number(number) => {
             let number = number.as_f64().unwrap_or_default() + 0.0;
             part(2, &number.to_bits().to_le_bytes());

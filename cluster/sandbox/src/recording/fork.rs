@@ -1,8 +1,7 @@
-//! Another life from a moment on: the workers as they were, with other messages or answers.
+//! Runs instances from a past point in time with changed messages or replies, and compares the result with history.
 //!
-//! Before it: instances between two turns, and what history gave them later. After it: what they send now, beside what they
-//! sent then. Guarantees: what was on its way arrives at its recorded time; services answer equal questions as they did.
-//! Leaves to others: finding the instances and programs that it turns out to need.
+//! Messages that were in flight arrive at their recorded times, and equal calls to services get the recorded replies.
+//! The result lists the instances and programs that the caller still has to supply.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
@@ -23,31 +22,31 @@ use super::{Anew, Call, Input, Outcome, Recording, RecordingError, Said, Step};
 use crate::event::data;
 use crate::{Event, Status};
 
-/// An instance at the moment, and what became of it.
+/// An instance at the fork point, and its later history.
 #[derive(Clone)]
 pub struct Stood {
     /// `NAME/KEY`.
     pub instance: String,
     /// Its program.
     pub program: Arc<Program>,
-    /// Its run between two turns; none where it began later.
+    /// Its run between two turns; `None` if it started later.
     pub worker: Option<Worker>,
-    /// The timers that it had set, with when they are due.
+    /// Its pending timers and their due times.
     pub timers: Vec<(u64, u64)>,
-    /// What it reads.
+    /// Its open subscriptions.
     pub sources: Vec<Subscription>,
-    /// What it was given later, until the end.
+    /// Its recorded inputs after the fork point.
     pub later: Vec<Later>,
 }
 
-/// Something that a run has subscribed to.
+/// A subscription of a run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Subscription {
     /// Its number within the run.
     pub watch: u64,
     /// The source.
     pub to: vm::Address,
-    /// What of it is read.
+    /// The part of the source that is read.
     pub request: Data,
 }
 
@@ -62,33 +61,33 @@ impl From<(u64, (Target, Body))> for Subscription {
     }
 }
 
-/// An input after the moment.
+/// A recorded input after the fork point.
 #[derive(Clone)]
 pub struct Later {
     /// The step.
     pub step: Step,
-    /// Whether it was sent before.
+    /// Whether it was sent before the fork point.
     pub was_sent: bool,
-    /// What comes in its place.
+    /// Its replacement in the fork.
     pub instead: Instead,
-    /// Whether it is the end of an idle run. A recording does not tell that from a kill.
+    /// Whether it is an idle timeout. A recording does not distinguish that from a kill.
     pub is_idle_end: bool,
 }
 
-/// What comes in the place of a later input.
+/// The replacement of a recorded input in a fork.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub enum Instead {
-    /// Itself.
+    /// The input is unchanged.
     #[default]
     Same,
-    /// Nothing was changed.
+    /// The input is dropped.
     Nothing,
-    /// Another message.
+    /// The input has a different body.
     Message(Said),
 }
 
 impl Later {
-    /// The step as it comes here.
+    /// Returns the step with its replacement applied, or `None` if it is dropped.
     fn comes(&self) -> Option<Step> {
         let mut step = self.step.clone();
         match (&self.instead, &mut step.input) {
@@ -105,52 +104,52 @@ impl Later {
     }
 }
 
-/// What a fork begins with.
+/// The starting point and options of a fork.
 #[derive(Clone, Default)]
 pub struct Forking {
-    /// The moment, in milliseconds since 1970.
+    /// The fork point, in milliseconds since 1970.
     pub at_ms: u64,
-    /// How long it goes on.
+    /// The simulated duration in milliseconds.
     pub for_ms: u64,
-    /// The instances that were there.
+    /// The instances loaded from history.
     pub stood: Vec<Stood>,
-    /// Those that are known not to have been.
+    /// Instances known not to have existed at the fork point.
     pub fresh: BTreeSet<String>,
-    /// Those that only a later request began: what they said comes from outside.
+    /// Instances that only a later request started. Their messages count as external inputs.
     pub outside: BTreeSet<String>,
-    /// The programs of names.
+    /// The program of each worker name.
     pub names: BTreeMap<String, Arc<Program>>,
-    /// Messages that are given at the moment.
+    /// Messages to inject at the fork point.
     pub given: Vec<(String, Data)>,
-    /// What services say to every question.
+    /// Replies that override all calls to a service, by service name.
     pub answers: BTreeMap<String, Data>,
-    /// Whether what came later from outside comes here too.
+    /// Whether later external inputs are delivered too.
     pub is_live: bool,
     /// Whether it stops at the last recorded step, so that its end can be compared with history.
     pub stops_with_history: bool,
-    /// Set by whoever does not wait any longer: it ends soon after.
+    /// Set by the caller to abort the fork.
     pub is_given_up: Arc<AtomicBool>,
 }
 
-/// What came of a fork.
+/// The result of a fork.
 #[derive(Clone, Debug, Default)]
 pub struct Forked {
-    /// What was.
+    /// The actual history.
     pub then: Played,
-    /// What is here.
+    /// The result in the fork.
     pub now: Played,
-    /// Instances that were reached and are not known.
+    /// Instances that received a message but were not loaded.
     pub instances: BTreeSet<Address>,
-    /// Names that were reached, and that no program is known for.
+    /// Names that received a message but have no known program.
     pub names: BTreeSet<String>,
-    /// Questions that nobody answers.
+    /// Calls without a reply.
     pub questions: Vec<Question>,
-    /// Why the result may be incomplete or wrong, and which of the requested changes had no effect.
+    /// Reasons why the result may be incomplete or wrong, and requested changes that had no effect.
     pub warnings: Vec<String>,
 }
 
 impl Forked {
-    /// The recorded instances whose messages, state or status are not the real ones.
+    /// Returns the recorded instances whose messages, state or status differ from history.
     #[must_use]
     pub fn diverging(&self) -> BTreeSet<String> {
         diverging(&self.then, &self.now)
@@ -158,10 +157,10 @@ impl Forked {
 }
 
 impl Forking {
-    /// Lets it happen.
+    /// Runs the fork.
     ///
     /// # Errors
-    /// Workers that go on without end; a value that is none.
+    /// Fails if the simulation exceeds its limits or a recorded value is invalid.
     pub fn run(&self) -> Result<Forked, RecordingError> {
         let mut forked = Forked::default();
         let recording = self.then(&mut forked)?;
@@ -187,7 +186,7 @@ impl Forking {
             let end = anew
                 .sandbox
                 .end_of(&stood.program, &address(&stood.instance)?)?;
-            // It had ended before the moment, and has run in neither case.
+            // The instance ended before the fork point and ran on neither side.
             if !has_history && end.is_none() {
                 for side in [&mut forked.then, &mut forked.now] {
                     side.instances.retain(|one| one.instance != stood.instance);
@@ -209,7 +208,7 @@ impl Forking {
         Ok(forked)
     }
 
-    /// Describes the requested changes that changed nothing. `asked` has the names that were called in the fork.
+    /// Describes the requested changes that had no effect. `called` has the names that were called in the fork.
     fn ineffective(
         &self,
         mut asked: BTreeSet<String>,
@@ -225,7 +224,8 @@ impl Forking {
                     sender.filter(|_| later.instead != Instead::Same && !later.was_sent)
                 {
                     warnings.push(format!(
-                        "step {} of {} was not changed: {sender} runs in the fork, and decides what it sends",
+                        "step {} of {} was not changed: its sender {sender} runs in the fork and produces its own \
+                         messages",
                         later.step.step, stood.instance
                     ));
                 }
@@ -238,7 +238,7 @@ impl Forking {
         warnings
     }
 
-    /// What was: the recorded later steps, with what they sent.
+    /// Replays the actual history after the fork point, and returns its steps with their sent messages.
     fn then(&self, forked: &mut Forked) -> Result<Recording, RecordingError> {
         let mut steps = Vec::new();
         for stood in &self.stood {
@@ -298,12 +298,12 @@ impl Forking {
         })
     }
 
-    /// The sandbox with all instances as they were.
+    /// Creates a simulation with all instances in their state at the fork point.
     pub(super) fn begin(&self, recording: &Recording) -> Result<Anew, RecordingError> {
         let (mut sandbox, runs) = sandbox(self.runs(recording), self.at_ms)?;
         let names: BTreeSet<String> = self.names.keys().cloned().collect();
         for stood in &self.stood {
-            // Its program may not be the one that its name has.
+            // The instance may run a different program than its name is routed to.
             sandbox.deploy(&stood.program, &[])?;
             let Some(worker) = &stood.worker else {
                 continue;
@@ -316,14 +316,14 @@ impl Forking {
             sandbox.deploy(program, &[name])?;
         }
         let is_played = |text: &str| names.contains(text) || runs.instances.contains(text);
-        let mut answers = Answers::of(&self.with_changes(recording), &is_played)?;
-        answers.leave(&self.answers);
+        let mut replies = Answers::of(&self.with_changes(recording), &is_played)?;
+        replies.leave(&self.answers);
         let mut inputs: Vec<Step> = self
             .stood
             .iter()
             .flat_map(|stood| self.inputs(stood, &is_played))
             .collect();
-        // They are taken from the end, and inputs of one millisecond have to keep their order.
+        // Inputs are popped from the end, and inputs of the same millisecond must keep their order.
         inputs.sort_by_key(|step| step.time);
         inputs.reverse();
         inputs.extend(
@@ -349,7 +349,7 @@ impl Forking {
             names,
             runs,
             programs: programs.collect(),
-            answers,
+            answers: replies,
             due: Vec::new(),
             open: Vec::new(),
             unanswered: Vec::new(),
@@ -359,7 +359,8 @@ impl Forking {
         })
     }
 
-    /// The recording with the replies that are replaced or left out. What their turns sent stays: it has recorded answers.
+    /// Returns the recording with replies replaced or dropped. The messages that their turns sent remain, because they
+    /// have recorded replies.
     fn with_changes(&self, recording: &Recording) -> Recording {
         let mut changed = recording.clone();
         let later = self.stood.iter().flat_map(|stood| &stood.later);
@@ -373,7 +374,8 @@ impl Forking {
         changed
     }
 
-    /// What comes to an instance by itself: what was on its way, answers to what it had asked, and all else where it is live.
+    /// Returns the inputs to inject for an instance: messages in flight, replies to its open calls and, if `is_live`,
+    /// all other external inputs.
     fn inputs<'a>(
         &'a self,
         stood: &'a Stood,
@@ -387,7 +389,7 @@ impl Forking {
             awaited.contains(&call)
                 || asked.is_some_and(|(run, calls)| call.run == run && call.number < calls)
         };
-        // Calls that are in flight at the moment get the overriding answer too.
+        // Calls in flight at the fork point get the overriding reply too.
         let pending = stood.worker.iter().flat_map(Worker::requests);
         let overridden: Vec<(CallId, Step)> = pending
             .filter_map(|(call, service)| {
@@ -401,7 +403,7 @@ impl Forking {
                 Some((call, step))
             })
             .collect();
-        let (calls, answers): (Vec<CallId>, Vec<Step>) = overridden.into_iter().unzip();
+        let (calls, replies): (Vec<CallId>, Vec<Step>) = overridden.into_iter().unzip();
         let is_overridden = move |call: CallId| calls.contains(&call);
         let comes = move |later: &&Later| {
             let is_outside = !later.step.input.from().is_some_and(is_played);
@@ -412,13 +414,13 @@ impl Forking {
                 Input::Message { .. } | Input::Told { .. } => {
                     later.was_sent || is_outside && self.is_live
                 }
-                // The sandbox has an idle timer of its own.
+                // The sandbox runs its own idle timer.
                 Input::End | Input::Cancel => self.is_live && !later.is_idle_end,
                 Input::Start { .. } | Input::Restart { .. } | Input::Timer { .. } => false,
             }
         };
         let recorded = stood.later.iter().filter(comes).filter_map(Later::comes);
-        answers
+        replies
             .into_iter()
             .chain(recorded.map(|step| without_limiter(stood, step)))
     }
@@ -463,8 +465,8 @@ impl Forking {
     }
 }
 
-/// Removes the sender from the permit that a run under a `limit` waits for. The shard of the sandbox knows the run by another
-/// id, and would return the permit to its limiter.
+/// Removes the sender from the permit that a run under a `limit` waits for. The sandbox's shard knows the run by a
+/// different id and would return the permit to its limiter.
 fn without_limiter(stood: &Stood, mut step: Step) -> Step {
     let worker = stood.worker.as_ref();
     if let Some(worker) = worker.filter(|worker| worker.waits_for_place(&stood.program))
@@ -476,7 +478,7 @@ fn without_limiter(stood: &Stood, mut step: Step) -> Step {
     step
 }
 
-/// The timers and subscriptions of an instance, as its first turn here asks for them.
+/// Returns the effects that restore an instance's timers and subscriptions.
 fn waits_with(stood: &Stood) -> Vec<Effect> {
     let timers = stood.timers.iter();
     let timers = timers.map(|(timer, at_ms)| Effect::SetTimer {
@@ -494,7 +496,7 @@ fn waits_with(stood: &Stood) -> Vec<Effect> {
     timers.chain(sources).collect()
 }
 
-/// The runs of an instance: the one that it was in, and those that began later.
+/// Returns the runs of an instance: the one in progress, then those that started later.
 fn begun(stood: &Stood) -> Vec<Begun> {
     let first = stood.worker.as_ref().map(|worker| Begun {
         run: worker.identity().run,

@@ -1,4 +1,4 @@
-//! Forks of a worker that calls a service: with no change, and with changed answers.
+//! Tests forks of a worker that calls a service, with unchanged and with changed replies.
 
 use std::sync::Arc;
 
@@ -32,7 +32,8 @@ impl Outside for Encoder {
     }
 }
 
-/// A live fork after `step` of this history: 1 start, 2 message and call, 3 progress, 4 answer, 5 and 6 messages.
+/// Returns a live fork after `step` of this history: 1 start, 2 message and call, 3 progress, 4 reply, 5 and 6
+/// messages.
 fn forking(step: usize) -> Forking {
     let compiled = compiler::compile(&Source::new("job.js", JOB), &BuildLimits::default());
     let program = Arc::new(compiled.unwrap().program);

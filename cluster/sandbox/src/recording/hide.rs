@@ -1,8 +1,7 @@
-//! Replaces personal data in a recording by other data of the same shape.
+//! Redacts personal data in a recording by replacing it with data of the same shape.
 //!
-//! Before it: a recording as it was made. After it: one that may be kept beside the scripts. Guarantees: what stands at the
-//! named places stands nowhere in it, neither in keys nor in texts that were made of it; equal values stay equal; the
-//! scripts, which stay as they are, do the same with it. Leaves to others: which places are personal.
+//! A string found at one of the given paths is replaced everywhere, including in keys and inside other strings. Equal
+//! values stay equal, and the unchanged scripts must behave the same with the redacted data.
 
 use std::collections::BTreeMap;
 
@@ -12,16 +11,16 @@ use serde_json::Value;
 use super::again::{Again, Programs};
 use super::{Input, Outcome, Recording, RecordingError, Said};
 
-/// Letters from which on a hidden text is looked for inside words too.
+/// Minimum length at which a redacted string is also replaced inside words.
 const INSIDE_WORDS: usize = 6;
-/// How often another text is looked for that is not taken.
+/// Attempts to find an unused replacement.
 const TRIES: u64 = 20;
 
-/// Replaces what stands at some places: `email` everywhere, `customer.email` in what is a `customer`. Items of arrays count
-/// as the array.
+/// Redacts the values at the given paths. `email` matches that property anywhere, and `customer.email` matches it
+/// inside any `customer`. Paths pass through arrays.
 ///
 /// # Errors
-/// Nothing stands there, or the scripts compute with it.
+/// Fails if a path matches nothing or the scripts' behaviour depends on the redacted values.
 pub fn hide(
     recording: &mut Recording,
     places: &[String],
@@ -36,7 +35,8 @@ pub fn hide(
         });
         if found.count == before {
             return Err(RecordingError::NotHidden(format!(
-                "nothing in the recording stands at `{place}`: it names a property, such as `email` or `customer.email`"
+                "no value in the recording matches `{place}`; expected a property path such as `email` or \
+                 `customer.email`"
             )));
         }
     }
@@ -52,7 +52,7 @@ pub fn hide(
     });
     if let Some(value) = encoded {
         return Err(RecordingError::NotHidden(format!(
-            "what is to be hidden stands in a value that JSON cannot say, where it is not replaced: {value}"
+            "cannot hide data inside a value that has no JSON representation: {value}"
         )));
     }
     names(recording, &|text| cover.text(text));
@@ -64,13 +64,13 @@ pub fn hide(
     match recording.difference(programs)? {
         None => Ok(()),
         Some(difference) => Err(RecordingError::NotHidden(format!(
-            "the scripts compute with what is to be hidden, and would do something else: {}",
+            "the scripts depend on the hidden data and would behave differently: {}",
             difference.what
         ))),
     }
 }
 
-/// What is hidden, and what stands for it.
+/// The values to redact and their replacements.
 #[derive(Default)]
 struct Found {
     texts: BTreeMap<String, String>,
@@ -79,7 +79,7 @@ struct Found {
 }
 
 impl Found {
-    /// Notes what stands at a path. `at` is where `value` stands.
+    /// Collects the values at `path`. `at` is the path of `value`.
     fn collect<'v>(&mut self, value: &'v Value, at: &mut Vec<&'v str>, path: &[&str]) {
         let (known, text) = match value {
             Value::Object(properties) => {
@@ -107,7 +107,7 @@ impl Found {
     }
 }
 
-/// Puts other values in the place of hidden ones.
+/// Applies the replacements.
 struct Cover<'a> {
     found: &'a Found,
     hidden: Vec<&'a str>,
@@ -131,7 +131,7 @@ impl<'a> Cover<'a> {
         })
     }
 
-    /// Replaces numbers at the paths, and the hidden texts wherever they stand.
+    /// Replaces numbers at the paths, and redacted strings anywhere.
     fn value(&self, value: &mut Value, at: &mut Vec<String>) {
         match value {
             Value::Object(properties) => {
@@ -156,7 +156,7 @@ impl<'a> Cover<'a> {
         }
     }
 
-    /// A text with others in the place of the hidden ones. A short one counts as a word only.
+    /// Replaces the redacted strings within `text`. Short ones match only whole words.
     fn text(&self, text: &str) -> String {
         let is_letter = |letter: Option<char>| letter.is_some_and(char::is_alphanumeric);
         let (mut out, mut done, mut from) = (String::new(), 0, 0);
@@ -181,13 +181,13 @@ fn parts(place: &str) -> Vec<&str> {
     place.split('.').collect()
 }
 
-/// Whether a place is at a path or inside of what is there.
+/// Returns whether `at` is at or below `path`.
 fn is_below(at: &[&str], path: &[&str]) -> bool {
     (path.len()..=at.len()).any(|end| at[..end].ends_with(path))
 }
 
-/// Another text of the same shape, that no other has: letters for letters, digits for digits. It says nothing of the first
-/// one but that.
+/// Returns an unused string of the same shape: letters replace letters and digits replace digits. Only the shape
+/// depends on `text`.
 fn alike(text: &str, known: &BTreeMap<String, String>) -> String {
     let first = known.len() as u64 * TRIES;
     let tries = (first..first + TRIES).map(|number| shaped(text, number));
@@ -214,7 +214,7 @@ fn shaped(text: &str, number: u64) -> String {
     let letters = text.chars().enumerate().map(|(at, letter)| match letter {
         'a'..='z' => char::from(b'a' + below(26)),
         'A'..='Z' => char::from(b'A' + below(26)),
-        // A number does not begin with a nought.
+        // A number must not start with zero.
         '0'..='9' if at == 0 => char::from(b'1' + below(9)),
         '0'..='9' => char::from(b'0' + below(10)),
         letter if letter.is_alphabetic() => 'x',
@@ -223,7 +223,7 @@ fn shaped(text: &str, number: u64) -> String {
     letters.collect()
 }
 
-/// Shows all values of a recording.
+/// Visits every value of a recording.
 fn values(recording: &mut Recording, see: &mut dyn FnMut(&mut Said)) {
     for step in &mut recording.steps {
         match &mut step.input {
@@ -248,7 +248,7 @@ fn values(recording: &mut Recording, see: &mut dyn FnMut(&mut Said)) {
     states.for_each(|state| see(&mut state.value));
 }
 
-/// Changes all addresses and messages of errors.
+/// Maps every address and error message.
 fn names(recording: &mut Recording, other: &dyn Fn(&str) -> String) {
     let change = |text: &mut String| *text = other(text);
     for step in &mut recording.steps {

@@ -1,7 +1,4 @@
-//! One step of a history with all that its turn did: the commands, their lines, what each left of the state.
-//!
-//! Before it: the run before the step, and its input. After it: the debugger. Guarantees: the commands are those of the
-//! recorded turn. Leaves to others: which step is looked at.
+//! Replays one step of a history for the debugger, tracing each command with its line and resulting state.
 
 use std::sync::Arc;
 
@@ -10,20 +7,20 @@ use vm::{Data, Identity, Limits, Program, TurnContext, Worker};
 use super::again::{TIMER, address, input, sent};
 use super::{Input, RecordingError, Sent, Step};
 
-/// What a turn did.
+/// The trace of one turn.
 #[derive(Clone, Debug)]
 pub struct Inside {
-    /// Where it waited before; none before the first turn of a run.
+    /// The line at which the run waited before the turn; `None` for its first turn.
     pub began_at: Option<Place>,
-    /// The values of its open `withState` blocks before, outermost first.
+    /// The values of its open `withState` blocks before the turn, outermost first.
     pub before: Vec<Data>,
-    /// The commands that it carried out, at most a thousand, each with the states after it.
+    /// The executed commands, at most 1,000, each with the states after it.
     pub commands: Vec<(Place, Vec<Data>)>,
-    /// What it sent.
+    /// The messages that the turn sent.
     pub sent: Vec<Sent>,
-    /// The states after it; those before it where it was undone.
+    /// The states after the turn; equal to `before` if the turn was reverted.
     pub after: Vec<Data>,
-    /// Where it waits now; none where the run has ended.
+    /// The line at which the run waits now; `None` if it has ended.
     pub waits_at: Option<Place>,
 }
 
@@ -41,7 +38,7 @@ pub struct Place {
 }
 
 impl Place {
-    /// The line of a place in a source.
+    /// Returns the line at a position in a source file.
     #[must_use]
     pub fn of(source: &vm::Source, position: vm::source::Position) -> Place {
         let line = position.line as usize;
@@ -55,10 +52,10 @@ impl Place {
     }
 }
 
-/// Runs one step again. `before` is the run between the last step and this one; it is not needed for a start.
+/// Replays and traces one step. `before` is the run after the previous step; a start does not need it.
 ///
 /// # Errors
-/// The run is not known, or a value is none.
+/// Fails if `before` is needed and missing, or a recorded value is invalid.
 pub fn inside(
     program: &Arc<Program>,
     before: Option<Worker>,
@@ -66,7 +63,7 @@ pub fn inside(
 ) -> Result<Inside, RecordingError> {
     let gone = || {
         let what = format!(
-            "the run of {} before step {} is not kept",
+            "the state of {} before step {} is no longer retained",
             step.of, step.step
         );
         RecordingError::LateStart(what)

@@ -1,17 +1,16 @@
-//! A recording that begins later than the run: with the state that the run had then.
+//! Starts a recording in the middle of a run, from the state that the run had then.
 //!
-//! Before it: a run between two turns. After it: the first step of the recording. Guarantees: that step leads to the very
-//! run that it stands for, or there is none. Leaves to others: running up to there.
+//! This works only if a restart with that state reproduces the run exactly.
 
 use vm::{Counts, Limits, Program, TurnContext, Worker};
 
 use super::again::states;
 use super::{Input, RecordingError, Said, Step};
 
-/// The start of a run that goes on from where `worker` waits after `step`.
+/// Returns a restart step that reproduces `worker` as it waits after `step`.
 ///
 /// # Errors
-/// The worker is not where a run stands that has just begun.
+/// Fails if the worker waits somewhere else than a newly started run would.
 pub fn go_on(worker: &Worker, program: &Program, step: &Step) -> Result<Step, RecordingError> {
     let begun = begin(worker, program, step, Counts::default());
     let counts = begun.and_then(|begun| worker.counts().without(begun.counts()));
@@ -22,8 +21,8 @@ pub fn go_on(worker: &Worker, program: &Program, step: &Step) -> Result<Step, Re
         let place = worker.waits_at(program);
         let place = place.map(|(source, at)| format!(" at {}:{}", source.name, at.line));
         let what = format!(
-            "{} is in the middle of its run after step {}, where it waits{}: a recording begins with a run, or where a worker \
-             waits as it does after its start. Record from another step, or from the start",
+            "{} is in the middle of its run after step {}, waiting{}; a recording must start with a run or at the \
+             worker's first wait, so record from another step or from the start",
             step.of,
             step.step,
             place.unwrap_or_default()
@@ -42,7 +41,7 @@ pub fn go_on(worker: &Worker, program: &Program, step: &Step) -> Result<Step, Re
     })
 }
 
-/// A run that has begun with the states of `worker`.
+/// Starts a new run with the states of `worker`.
 fn begin(worker: &Worker, program: &Program, step: &Step, counts: Counts) -> Option<Worker> {
     let begun = Worker::new(program, worker.name(), worker.identity().clone());
     let mut begun = begun.ok()?.counting_from(counts);

@@ -1,12 +1,10 @@
-//! Recordings: what some instances were given, with the answers of services, kept to be given to other code.
+//! Recordings: the inputs of some instances, including service replies, stored for replay against changed scripts.
 //!
-//! Before it: histories of a cluster, step by step. After it: `troupe test`, which plays them. Guarantees: the scripts that
-//! were recorded do the same again, to the last message; a recording that was cut off or changed is refused. Leaves to
-//! others: reading histories and files.
+//! The recorded scripts reproduce a recording exactly. A truncated or modified recording is rejected.
 //!
-//! A recording is played twice. [`Again`] gives each instance exactly what it was given, and finds the first message that
-//! differs. [`Anew`] plays only what came from outside, in a sandbox, so that what other code does leads to what follows
-//! from it.
+//! There are two ways to play a recording. [`Replay`] gives each instance exactly its recorded inputs and finds the
+//! first message that differs. [`Simulation`] injects only the external inputs into a sandbox, so that changed
+//! behaviour propagates between instances.
 
 mod again;
 mod anew;
@@ -58,47 +56,48 @@ pub use standing::{Emitted, Played, Standing};
 pub use steps::{merge, place_of, step_of};
 pub use survive::{Stayed, Survival, Threw, Wishes};
 
-/// Why a recording cannot be made or played.
+/// An error in creating or playing a recording.
 #[derive(Debug, thiserror::Error)]
 pub enum RecordingError {
-    /// The text is no recording, or not all of it.
+    /// The recording is invalid or incomplete.
     #[error("{0}")]
     Unreadable(String),
-    /// The scripts have no worker of that name.
-    #[error("the recording has the worker `{worker}`, and no script here has one of that name")]
+    /// The scripts lack a recorded worker.
+    #[error("the recording uses the worker `{worker}`, but no script defines it")]
     Worker {
-        /// The name.
+        /// The worker's name.
         worker: String,
     },
-    /// It would begin in the middle of a run.
+    /// The recording would start in the middle of a run.
     #[error("{0}")]
     LateStart(String),
-    /// It was recorded without the scripts that the instances had.
+    /// The recording does not include the scripts of its instances.
     #[error(
-        "this recording does not have the scripts that {instance} had, as those of earlier versions: record it again with `troupe record {instance} --force --to NAME`"
+        "this recording is from an earlier version and does not include the scripts of {instance}; record it \
+         again with `troupe record {instance} --force --to NAME`"
     )]
     NoScripts {
-        /// An instance of it.
+        /// One of its instances.
         instance: String,
     },
-    /// The author pairs what is not there.
+    /// The migration options name a wait or state that does not exist.
     #[error(transparent)]
     NoPlan(#[from] vm::migration::NoPlan),
-    /// What is to be hidden is not there, or is computed with.
+    /// The data to redact was not found, or the scripts depend on it.
     #[error("{0}")]
     NotHidden(String),
-    /// More happens than a sandbox holds.
+    /// The simulation exceeded its limits.
     #[error(
-        "more happens than a sandbox holds or has time for: 20,000 moments, 200,000 messages, ten seconds"
+        "the simulation exceeded a sandbox limit: 20,000 points in time, 200,000 messages or 10 seconds"
     )]
     Full,
-    /// What other code does leads to no end.
+    /// The sandbox failed, usually because the scripts loop forever.
     #[error(transparent)]
     Sandbox(#[from] SandboxError),
 }
 
 impl RecordingError {
-    /// The stable code.
+    /// Returns the stable error code.
     #[must_use]
     pub fn code(&self) -> &'static str {
         match self {
@@ -113,19 +112,19 @@ impl RecordingError {
     }
 }
 
-/// What some instances were given and did.
+/// The inputs and outputs of some instances.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Recording {
-    /// How each instance stood at the end.
+    /// The final status and state of each instance.
     pub instances: Vec<Ended>,
-    /// In the order of time.
+    /// The steps in time order.
     pub steps: Vec<Step>,
-    /// The scripts that the instances had; none where an earlier version recorded them.
+    /// The scripts of the instances; empty in recordings of earlier versions.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub scripts: Vec<Script>,
 }
 
-/// How an instance stood at the end.
+/// The final status and state of an instance.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Ended {
     /// `NAME/KEY`.
@@ -140,133 +139,133 @@ pub struct Ended {
 /// The value of a `withState` block.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct State {
-    /// Its name by `as`.
+    /// The name given with `as`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
     /// Its value.
     pub value: Said,
 }
 
-/// One input of an instance with what came of it.
+/// One input of an instance, and its result.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Step {
     /// `NAME/KEY`.
     pub of: String,
     /// Its number in the history of the instance.
     pub step: u64,
-    /// When, in milliseconds since 1970.
+    /// Milliseconds since 1970.
     pub time: u64,
-    /// What it was given.
+    /// The input.
     pub input: Input,
-    /// How it ended.
+    /// How the turn ended.
     pub outcome: Outcome,
-    /// What it sent, in order.
+    /// The messages that the turn sent, in order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sent: Vec<Sent>,
-    /// A hash of the state that it left.
+    /// Hash of the state after the turn.
     #[serde(default)]
     pub left: String,
     /// The run.
     pub run: RunId,
-    /// What its chance came from.
+    /// The random seed of the turn.
     pub seed: RunId,
     /// The id of the input.
     pub id: MessageId,
 }
 
-/// What an instance was given.
+/// An input of an instance.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 pub enum Input {
     /// The first input of a run.
     Start {
-        /// Which worker.
+        /// The worker's name.
         worker: String,
         /// Its configuration.
         #[serde(default, skip_serializing_if = "Said::is_nothing")]
         config: Said,
-        /// Where its outbox goes.
+        /// The address that its outbox forwards to.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         outbox: Option<String>,
     },
-    /// The first input of a run that goes on with the state of another.
+    /// The first input of a run that continues with the state of a previous run.
     Restart {
-        /// Which worker.
+        /// The worker's name.
         worker: String,
         /// Its configuration.
         #[serde(default, skip_serializing_if = "Said::is_nothing")]
         config: Said,
-        /// Where its outbox goes.
+        /// The address that its outbox forwards to.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         outbox: Option<String>,
-        /// What the other run left.
+        /// The states carried over.
         states: Vec<State>,
-        /// Where it goes on to count.
+        /// The initial values of its counters.
         #[serde(default)]
         counts: Counts,
     },
     /// A message.
     Message {
-        /// Who sent it; none: a client.
+        /// The sender, or `None` for a client.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         from: Option<String>,
-        /// What was said.
+        /// The message body.
         message: Said,
         /// The call that waits for a reply.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         call: Option<Call>,
     },
-    /// The answer to a call.
+    /// The reply to a call.
     Reply {
-        /// Who answered.
+        /// The sender.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         from: Option<String>,
-        /// What was said.
+        /// The reply body.
         message: Said,
-        /// Which call.
+        /// The call.
         call: Call,
     },
-    /// How far a service has come with a call.
+    /// A service's progress report on a call.
     Progress {
         /// The service.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         from: Option<String>,
-        /// How far the service has come.
+        /// The report body.
         message: Said,
-        /// Which call.
+        /// The call.
         call: Call,
     },
-    /// What a source told.
+    /// An update from a subscribed source.
     Told {
         /// The source.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         from: Option<String>,
-        /// What was said.
+        /// The update.
         message: Said,
         /// The subscription.
         watch: Call,
         /// The step of the source.
         version: u64,
     },
-    /// A timer that it had set.
+    /// A timer fired.
     Timer {
         /// Its number.
         timer: u64,
     },
-    /// It was ended from outside, or since it received nothing.
+    /// The run was killed or reached its idle timeout.
     End,
-    /// It was to end, and to undo what it had done.
+    /// The run was cancelled.
     Cancel,
 }
 
 impl Input {
-    /// Whether it is the first of a run.
+    /// Returns whether this is the first input of a run.
     #[must_use]
     pub fn begins(&self) -> bool {
         matches!(self, Input::Start { .. } | Input::Restart { .. })
     }
 
-    /// Who sent it; none for a client, the clock and starts.
+    /// Returns the sender, or `None` for clients, timers, starts and ends.
     #[must_use]
     pub fn from(&self) -> Option<&str> {
         match self {
@@ -287,32 +286,32 @@ impl Input {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
-    /// It waits, whether or not it took its input.
+    /// The run waits, whether or not it accepted the input.
     Waiting,
     /// The run completed.
     Completed(Said),
-    /// `fail`, or an error of the script.
+    /// The script called `fail` or threw an error.
     Failed {
         /// A stable code.
         code: String,
-        /// What happened.
+        /// The error message.
         message: String,
     },
-    /// It was ended.
+    /// The run was killed.
     Killed,
 }
 
-/// Something that a worker sent or did to another.
+/// An outgoing message, an action on another worker, or a timer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Sent {
-    /// `send`, `call`, `reply`, `spawn`, `kill` or `cancel`; `timer` for a rest or the time of a wait.
+    /// `send`, `call`, `reply`, `spawn`, `kill` or `cancel`; `timer` for a delay or timeout.
     pub kind: String,
-    /// `outbox`, `NAME/KEY`, or a bare name; of a timer how long it takes.
+    /// `outbox`, `NAME/KEY` or a bare name; for a timer, its duration.
     pub to: String,
-    /// What was said, or the configuration.
+    /// The message body, or a child's configuration.
     #[serde(default, skip_serializing_if = "Said::is_nothing")]
     pub message: Said,
-    /// Of a call: what its answer names.
+    /// For a call: the id that its reply carries.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub call: Option<Call>,
     /// The file and line of the command.

@@ -1,7 +1,4 @@
-//! A recording while a test plays it: as it was recorded where the scripts still do the same, and anew where they do not.
-//!
-//! Before it: a test. After it: what the test looks at. Guarantees: the same scripts end exactly as recorded.
-//! Leaves to others: questions that nobody had asked, and what is expected.
+//! Plays a recording in a test: as an exact replay if the scripts behave as recorded, and as a simulation otherwise.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +10,7 @@ use super::standing::{Emitted, Played, Standing, emitted, states};
 use super::{Anew, Difference, Outcome, Recording, RecordingError, Said};
 use crate::Status;
 
-/// A recording that is played.
+/// A recording being played.
 pub struct Playing {
     difference: Option<Difference>,
     anew: Option<Anew>,
@@ -21,10 +18,10 @@ pub struct Playing {
 }
 
 impl Playing {
-    /// Begins to play a recording.
+    /// Starts playing a recording.
     ///
     /// # Errors
-    /// A worker that the scripts do not have, a value that is none.
+    /// Fails if the scripts lack a recorded worker or a recorded value is invalid.
     pub fn new(recording: &Recording, programs: &Programs<'_>) -> Result<Playing, RecordingError> {
         let difference = recording.difference(programs)?;
         let (anew, played) = match &difference {
@@ -38,16 +35,16 @@ impl Playing {
         })
     }
 
-    /// Where the scripts first do something else than what was recorded.
+    /// Returns the first difference from the recording, if any.
     #[must_use]
     pub fn difference(&self) -> Option<&Difference> {
         self.difference.as_ref()
     }
 
-    /// Goes on to the next question that nobody had asked; none: to the end.
+    /// Runs until the next call that was not recorded, and returns it. Returns `None` at the end.
     ///
     /// # Errors
-    /// Workers that go on without end.
+    /// Fails if the simulation exceeds its limits.
     pub fn go_on(&mut self) -> Result<Option<Question>, RecordingError> {
         let Some(anew) = &mut self.anew else {
             return Ok(None);
@@ -62,21 +59,21 @@ impl Playing {
         Ok(question)
     }
 
-    /// Answers that question.
+    /// Replies to a call returned by [`Playback::advance`].
     pub fn answer(&mut self, question: Question, answer: Data) {
         if let Some(anew) = &mut self.anew {
             anew.answer(question, answer);
         }
     }
 
-    /// What came of it.
+    /// Returns the result.
     #[must_use]
     pub fn played(&self) -> &Played {
         &self.played
     }
 }
 
-/// What came of a recording whose scripts do the same.
+/// Replays a recording whose scripts behave as recorded.
 fn again(recording: &Recording, programs: &Programs<'_>) -> Result<Played, RecordingError> {
     let mut again = Again::new(programs);
     let mut played = Played::default();
@@ -121,8 +118,8 @@ fn again(recording: &Recording, programs: &Programs<'_>) -> Result<Played, Recor
     Ok(played)
 }
 
-fn said(said: &Said) -> Result<Data, RecordingError> {
-    said.data().map_err(RecordingError::Unreadable)
+fn said(value: &Said) -> Result<Data, RecordingError> {
+    value.data().map_err(RecordingError::Unreadable)
 }
 
 fn failure(code: String, message: String) -> ScriptError {

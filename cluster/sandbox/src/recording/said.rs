@@ -1,4 +1,4 @@
-//! Values in a recording: JSON where that says all, and their encoding where it does not.
+//! Values in a recording: plain JSON if that is lossless, and the binary encoding in base64 otherwise.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use vm::{Data, Limits};
 
-/// The only property of what JSON cannot say. No message has it: keys that begin with `$` are reserved.
+/// The only property of an encoded value. No message has it, because keys that start with `$` are reserved.
 const ENCODED: &str = "$value";
 
-/// A value of a worker.
+/// A script value in its recorded form.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Said(pub Value);
@@ -21,7 +21,7 @@ impl Default for Said {
 }
 
 impl Said {
-    /// A value as it is kept.
+    /// Converts a value to its recorded form.
     #[must_use]
     pub fn of(data: &Data) -> Said {
         let text = data.to_json();
@@ -33,10 +33,10 @@ impl Said {
         }
     }
 
-    /// The value.
+    /// Decodes the value.
     ///
     /// # Errors
-    /// It is none that a worker can have.
+    /// Fails if it is not a valid script value.
     pub fn data(&self) -> Result<Data, String> {
         let encoded = self.0.as_object().filter(|object| object.len() == 1);
         let encoded = encoded.and_then(|object| object.get(ENCODED)?.as_str());
@@ -50,13 +50,13 @@ impl Said {
         data.map_err(|error| error.to_string())
     }
 
-    /// Whether it is `undefined`.
+    /// Returns whether the value is `undefined`.
     #[must_use]
     pub fn is_nothing(&self) -> bool {
         *self == Said::default()
     }
 
-    /// As people read it.
+    /// Returns the value as readable, possibly lossy JSON.
     #[must_use]
     pub fn shown(&self) -> Value {
         match self.data() {

@@ -1,7 +1,4 @@
-//! The scripts of a recording: from them come the programs that its instances had.
-//!
-//! Before it: programs, which hold the text of their files. After it: `survive`, which needs the program that an instance is
-//! to leave. Guarantees: only the same text gives a program. Leaves to others: whether the text is whole (`file`).
+//! The source files in a recording, from which migration checks recompile the recorded programs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,21 +10,21 @@ use vm::{BuildLimits, Program, Source};
 
 use super::{Recording, RecordingError};
 
-/// A script, with what it imports.
+/// A script and its imports.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Script {
-    /// The runs that had it.
+    /// The runs that used it.
     pub runs: Vec<RunId>,
-    /// Its files: itself first.
+    /// Its files, starting with the entry file.
     pub files: Vec<Source>,
 }
 
-/// The scripts of runs that are played, each once.
+/// The distinct scripts of the replayed runs.
 #[derive(Default)]
 pub(super) struct Scripts(BTreeMap<ProgramHash, Script>);
 
 impl Scripts {
-    /// Notes what a run begins with.
+    /// Adds the program that a run starts with.
     pub(super) fn note(&mut self, run: RunId, program: &Program) {
         let script = self.0.entry(program.hash()).or_insert_with(|| Script {
             runs: Vec::new(),
@@ -42,7 +39,7 @@ impl Scripts {
 }
 
 impl Recording {
-    /// The program that each run had.
+    /// Compiles the program of each run.
     pub(super) fn programs(&self) -> Result<BTreeMap<RunId, Arc<Program>>, RecordingError> {
         let mut programs = BTreeMap::new();
         for script in &self.scripts {

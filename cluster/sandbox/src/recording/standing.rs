@@ -1,56 +1,56 @@
-//! What a recording has led to, as tests look at it: how instances stand, and what they sent.
+//! The result of playing a recording: the final states of the instances and the messages that they sent.
 
 use vm::{Data, Program, ScriptError, Worker};
 
 use super::again::kind_of;
 use crate::{Event, Status};
 
-/// What came of it.
+/// The result of playing a recording.
 #[derive(Clone, Debug, Default)]
 pub struct Played {
-    /// How the recorded instances stand.
+    /// The final states of the recorded instances.
     pub instances: Vec<Standing>,
-    /// What they sent, in order.
+    /// The messages that they sent, in order.
     pub emitted: Vec<Emitted>,
 }
 
-/// How an instance stands at the end.
+/// The final status and state of an instance.
 #[derive(Clone, Debug)]
 pub struct Standing {
     /// `NAME/KEY`.
     pub instance: String,
-    /// Whether it waits, or how it ended.
+    /// Whether it is running, or how it ended.
     pub status: Status,
-    /// What `complete` was given.
+    /// The argument of `complete`.
     pub result: Data,
-    /// Why it failed.
+    /// The error, if it failed.
     pub error: Option<ScriptError>,
     /// The open `withState` blocks, outermost first, with their names.
     pub states: Vec<(Option<String>, Data)>,
 }
 
-/// Something that an instance sent.
+/// A message that an instance sent.
 #[derive(Clone, Debug)]
 pub struct Emitted {
-    /// When, in milliseconds from the first step.
+    /// Milliseconds since the first step.
     pub at_ms: u64,
-    /// Who sent it.
+    /// The sender.
     pub from: String,
     /// `outbox`, `NAME/KEY` or a bare name.
     pub to: String,
     /// `send`, `call` or `reply`.
     pub kind: &'static str,
-    /// What was said.
+    /// The message body.
     pub message: Data,
 }
 
-/// The open states of a run with their names.
+/// Returns the open states of a run with their names.
 pub(super) fn states(worker: &Worker, program: &Program) -> Vec<(Option<String>, Data)> {
     let states = worker.kept_states(program).into_iter();
     states.map(|state| (state.name, state.value)).collect()
 }
 
-/// A message among what happened.
+/// Returns the message of a `Sent` event.
 pub(super) fn emitted(event: &Event) -> Option<Emitted> {
     let Event::Sent {
         at_ms,

@@ -1,7 +1,6 @@
-//! Steps of a history as steps of a recording.
+//! Converts history records into the steps of a recording. `replay` later adds their results.
 //!
-//! Before it: records of the log. After it: `again`, which adds what they led to. Guarantees: the steps of an instance keep
-//! their order, and a cause stands before what it led to.
+//! The steps of each instance keep their order, and causes precede their effects.
 
 use cluster::record::{HistoryRecord, KeptState, TurnInput};
 use transport::{Address, RunId};
@@ -10,10 +9,10 @@ use vm::Counts;
 use super::{Call, Input, Outcome, RecordingError, Said, State, Step};
 use crate::event::data;
 
-/// What a recorded turn was given; none where no script ran and nothing ended.
+/// Converts a history record to a step. Returns `None` if no script ran and no run ended.
 ///
 /// # Errors
-/// A run that began with more state than history has room for.
+/// Fails if the run started with more state than history retains.
 pub fn step_of(
     of: &Address,
     number: u64,
@@ -26,7 +25,7 @@ pub fn step_of(
     }))
 }
 
-/// Which step it was, and when, without what it was given.
+/// Returns a step with the record's number, time and ids, but a placeholder input.
 #[must_use]
 pub fn place_of(of: &Address, number: u64, record: &HistoryRecord) -> Step {
     Step {
@@ -67,7 +66,8 @@ fn input(of: &Address, step: u64, input: &TurnInput) -> Result<Option<Input>, Re
             config: Said::of(&data(config)),
             outbox: text(outbox),
             states: kept(states.as_deref().ok_or_else(|| {
-                let what = format!("{of} began its run at step {step} with more state than history keeps: record from a later step, with --from");
+                let what = format!("{of} started its run at step {step} with more state than history retains; record from a \
+                         later step with --from");
                 RecordingError::LateStart(what)
             })?),
             counts: Counts::default(),
@@ -113,7 +113,7 @@ fn kept(states: &[KeptState]) -> Vec<State> {
     states.collect()
 }
 
-/// The steps of several instances in one order. `stamped` says besides when the input of a step was sent.
+/// Merges the steps of several instances by time. `T`, the send time of a step's input, breaks ties.
 #[must_use]
 pub fn merge<T: Ord>(histories: Vec<Vec<(T, Step)>>) -> Vec<Step> {
     let mut heads: Vec<_> = histories

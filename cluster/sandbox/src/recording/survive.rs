@@ -1,8 +1,7 @@
-//! Whether recorded instances could take another script: at each of their waits the worker is moved, as a deploy moves it,
-//! and gets the rest of its inputs there.
+//! Checks whether recorded instances could migrate to a new program.
 //!
-//! Before it: a recording with the scripts that its instances had. After it: a test. Guarantees: every wait is tried, with
-//! the input that came next; an error that was recorded too is no news. Leaves to others: showing it.
+//! Each worker is migrated at each of its waits, as a deploy would do it, and then receives its remaining inputs.
+//! Errors that also occur in the recording are ignored.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,62 +18,64 @@ use super::compare::otherwise;
 use super::{Difference, Input, Outcome, Recording, RecordingError, Step};
 use crate::Event;
 
-/// Inputs that are given at most after waits from which the new script does something else; of more, some waits are left out.
+/// Limit on the inputs simulated after waits from which the new program diverges. Above it, only a sample of those
+/// waits is simulated.
 const INPUTS_MAX: usize = 20_000;
 
-/// What the author says to be right, as for a deploy.
+/// Migration options, as for a deploy.
 #[derive(Clone, Debug, Default)]
 pub struct Wishes {
-    /// What looks like a mistake.
+    /// The suspicious changes that the author accepts.
     pub accepted: Accepted,
-    /// What stands for what.
+    /// Explicit mappings from old waits and states to new ones.
     pub placed: Vec<Placed>,
 }
 
-/// What would become of recorded instances with another script.
+/// The result of a migration check.
 #[derive(Debug, Default)]
 pub struct Survival {
-    /// Waits at which they would keep the script that they have, each reason once.
+    /// Waits at which an instance cannot migrate, with each reason listed once.
     pub stays: Vec<Stayed>,
-    /// Errors of the new script.
+    /// Errors thrown by the new program.
     pub throws: Vec<Threw>,
-    /// What it does otherwise than recorded.
+    /// Differences from the recorded behaviour.
     pub others: Vec<Difference>,
 }
 
-/// A wait at which an instance would keep its script.
+/// A wait at which an instance cannot migrate.
 #[derive(Debug)]
 pub struct Stayed {
     /// `NAME/KEY`.
     pub instance: String,
-    /// The step after which it waits there.
+    /// The step that precedes the wait.
     pub step: u64,
-    /// Where, as `FILE:LINE` of the recorded script.
+    /// The location as `FILE:LINE` in the recorded script.
     pub at: String,
     /// The text of that line.
     pub text: String,
-    /// Why.
+    /// The reason.
     pub why: Stays,
-    /// What the author can do.
+    /// A suggested fix.
     pub remedy: Option<String>,
 }
 
-/// An error of the new script.
+/// An error thrown by the new program.
 #[derive(Debug)]
 pub struct Threw {
-    /// Whose, as `NAME/KEY`.
+    /// `NAME/KEY`.
     pub instance: String,
-    /// The step after which it had taken the new script.
+    /// The step after which the instance was migrated.
     pub step: u64,
     /// The error.
     pub error: ScriptError,
 }
 
 impl Recording {
-    /// Moves all instances of a worker to another program, at each of their waits.
+    /// Migrates every instance of `worker` to `new` at each of its waits.
     ///
     /// # Errors
-    /// The recording has no scripts or no such instance; a word of the author means nothing; workers go on without end.
+    /// Fails if the recording has no scripts or no instance of the worker, a mapping matches nothing, or the simulation
+    /// exceeds its limits.
     pub fn survive(
         &self,
         worker: &str,
@@ -110,13 +111,13 @@ impl Recording {
         let known = self.instances.iter().map(|ended| ended.instance.as_str());
         let known: Vec<&str> = known.collect();
         RecordingError::Unreadable(format!(
-            "the recording has no instance of `{worker}`: it has {}",
+            "the recording has no instance of `{worker}`; it has {}",
             known.join(", ")
         ))
     }
 }
 
-/// Plans by the programs that are left.
+/// Migration plans by old program.
 type Plans = BTreeMap<ProgramHash, Plan>;
 
 fn plans(
@@ -131,7 +132,7 @@ fn plans(
     }
     let is_unknown = |pair: &&Placed| !leaves.values().any(|old| pair.is_in(old, worker));
     if let Some(pair) = wishes.placed.iter().find(is_unknown) {
-        let what = format!("`{pair}`: no wait and no state of the recorded {worker} is that");
+        let what = format!("`{pair}` matches no wait or state of the recorded {worker}");
         return Err(NoPlan::Unplaced(what).into());
     }
     let plans = leaves.into_iter().map(|(hash, old)| {
@@ -149,13 +150,13 @@ struct Moving<'a> {
     survival: Survival,
 }
 
-/// What follows when a moved worker gets its next input.
+/// The result of giving a migrated worker its next input.
 enum Next {
-    /// What follows from its next wait, too.
+    /// Equal to migrating at the next wait, so that check covers the rest.
     Same,
-    /// Something else.
+    /// The behaviour or state differs.
     Other,
-    /// An error of the new script.
+    /// The new program threw an error.
     Throws(Threw),
 }
 
@@ -185,7 +186,7 @@ impl Moving<'_> {
         Ok(())
     }
 
-    /// Plays the instance as it was, and moves it wherever it waits.
+    /// Replays the instance with its recorded program and migrates a copy at each wait.
     fn arrive(&mut self, instance: &str, steps: &[&Step]) -> Result<Vec<Arrived>, RecordingError> {
         let olds = self.olds.clone();
         let programs = |step: &Step, _: &str| olds.get(&step.run).cloned();
@@ -193,7 +194,7 @@ impl Moving<'_> {
         let mut arrived = Vec::new();
         for (after, step) in steps.iter().enumerate() {
             let done = again.step(step)?;
-            // After a failure it waits where it waited before, or begins anew.
+            // After a failure the worker is back at its previous wait, or restarts.
             if done.outcome != Outcome::Waiting {
                 continue;
             }
@@ -207,7 +208,7 @@ impl Moving<'_> {
         Ok(arrived)
     }
 
-    /// The worker in the new program; none where it stays, which is noted.
+    /// Migrates the worker. If that is impossible, records the reason and returns `None`.
     fn take(&mut self, step: &Step, worker: &Worker, old: &Program) -> Option<Moved> {
         let plan = self.plans.get(&old.hash())?;
         let limits = Limits::default();
@@ -224,7 +225,7 @@ impl Moving<'_> {
         };
         let at = waits_at(old, worker);
         let mut known = self.survival.stays.iter();
-        // What is wrong with a state is wrong at each of its waits.
+        // A problem with a state recurs at every wait in its block, so report it once.
         let is_told = |stayed: &Stayed| stayed.at == at || why != Stays::Gone;
         if !known.any(|stayed| stayed.why == why && is_told(stayed)) {
             self.survival.stays.push(Stayed {
@@ -239,7 +240,7 @@ impl Moving<'_> {
         None
     }
 
-    /// Gives a moved worker its next input. `then` has moved after that.
+    /// Gives a migrated worker its next input. `then` is the worker migrated at the following wait.
     fn next(
         &mut self,
         one: &Arrived,
@@ -267,13 +268,13 @@ impl Moving<'_> {
         self.survival.others.extend(difference);
         let then = then.filter(|then| then.after == one.after + 1);
         let now = again.worker(&step.of).map(|(worker, _)| worker);
-        // A child has the new script from its beginning, and may say something else.
+        // A child runs the new program from its start and may behave differently.
         let spawns = step.sent.iter().any(|sent| sent.kind == "spawn");
         let is_same = is_as_recorded && !spawns && then.map(|then| &then.worker) == now;
         Ok(if is_same { Next::Same } else { Next::Other })
     }
 
-    /// Lets a moved worker go on to the end, with its children. The first error of the new script.
+    /// Simulates a migrated worker and its children to the end. Returns the first new error.
     fn go_on(&mut self, one: &Arrived, steps: &[&Step]) -> Result<Option<Threw>, RecordingError> {
         let (forking, recording) = one.fork(self.recording, steps, self.new);
         let mut anew = forking.begin(&recording)?;
@@ -293,7 +294,7 @@ impl Moving<'_> {
         }))
     }
 
-    /// Whether an error is one of the script, and did not come when this was recorded.
+    /// Returns whether an error is neither a deliberate `fail` nor part of the recording.
     fn is_news(&self, error: &ScriptError) -> bool {
         let known = Outcome::Failed {
             code: error.code.clone(),
@@ -304,11 +305,11 @@ impl Moving<'_> {
     }
 }
 
-/// A question without a recorded answer: what the script would do with one is not known.
+/// Describes a call without a recorded reply, after which the simulation cannot continue.
 fn unanswered(question: &Question) -> Difference {
     Difference {
         what: format!(
-            "{} asks {} what nobody had asked when this was recorded",
+            "{} makes a call to {} that is not in the recording",
             question.from, question.to
         ),
         recorded: None,

@@ -1,4 +1,4 @@
-//! Recorded instances that are given other scripts: where they stay, what throws, and what is no reason to fail.
+//! Tests migration checks: blocked waits, new errors and harmless differences.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -37,7 +37,7 @@ fn at(text: &str) -> Address {
     Address::parse(Namespace::default(), text).unwrap()
 }
 
-/// Says to each call that it is paid, and to no other one anything.
+/// Replies `{ paid: 12 }` to every call.
 struct Bank;
 
 impl Outside for Bank {
@@ -48,7 +48,8 @@ impl Outside for Bank {
     }
 }
 
-/// The history of `Order/17`, which is given a message each second, with that of its children. One with `to` goes there.
+/// Records `Order/17` and its children, sending it one message per second. A message with `to` goes to that address
+/// instead.
 fn recorded(script: &str, messages: &[&str]) -> Recording {
     let program = program(script);
     let mut sandbox = Sandbox::empty(Settings::default(), Bank).unwrap();
@@ -105,7 +106,7 @@ fn survive(recording: &Recording, script: &str) -> Survival {
         .unwrap()
 }
 
-/// The script with another text in the place of one that it has.
+/// Returns `ORDER` with `from` replaced by `to`.
 fn changed(from: &str, to: &str) -> String {
     assert!(ORDER.contains(from), "{from}");
     ORDER.replace(from, to)
@@ -159,9 +160,12 @@ fn other_messages_are_told_and_other_times_are_kept() {
     let [other] = survival.others.as_slice() else {
         panic!("{:?}", survival.others)
     };
-    assert!(other.what.contains("another message to Stock"), "{other:?}");
+    assert!(
+        other.what.contains("a different message to Stock"),
+        "{other:?}"
+    );
 
-    // What was paid within the longer time waits until that is over.
+    // A payment that arrives during the longer delay is queued until the delay ends.
     let survival = survive(&recording, &changed("delay(500)", "delay(1500)"));
     assert!(survival.stays.is_empty(), "{:?}", survival.stays);
     assert!(survival.throws.is_empty(), "{:?}", survival.throws);
@@ -171,7 +175,7 @@ fn other_messages_are_told_and_other_times_are_kept() {
 #[test]
 fn what_throws_with_a_later_message_is_found_with_the_step_of_the_move() {
     let recording = recorded(ORDER, &MESSAGES);
-    // The state that the old script made fits; the one that the new script makes does not.
+    // The state produced by the old script works; the state produced by the new one does not.
     let survival = survive(&recording, &changed("sum: m.sum }", "sum: `${m.sum}` }"));
     let [threw] = survival.throws.as_slice() else {
         panic!("{:?}", survival.throws)
@@ -189,7 +193,7 @@ fn what_throws_with_a_later_message_is_found_with_the_step_of_the_move() {
     assert_eq!(
         survival.throws.len(),
         1,
-        "its timer goes on in the new script"
+        "the timer continues in the new script"
     );
 }
 
@@ -227,7 +231,7 @@ export const Order = act((self, { complete }) => sequence(() => [
     };
     assert_eq!(
         threw.instance, "Order/17",
-        "it hears the child that runs now"
+        "the parent receives the new child's message"
     );
 }
 
@@ -254,7 +258,7 @@ export const Order = act((self, { complete }) => sequence(() => [
     let asked = other
         .others
         .iter()
-        .any(|other| other.what.contains("asks Bank what nobody"));
+        .any(|other| other.what.contains("to Bank that is not in the recording"));
     assert!(asked, "{:?}", other.others);
 }
 
@@ -297,7 +301,7 @@ fn recordings_without_scripts_say_how_to_record_anew() {
     let mut recording = recorded(ORDER, &MESSAGES);
     let text = write(&recording);
     let error = read(&text.replace("waitFor(", "awaitFor(")).unwrap_err();
-    assert!(error.to_string().contains("was changed"), "{error}");
+    assert!(error.to_string().contains("was modified"), "{error}");
     recording.scripts.clear();
     let older = read(&write(&recording)).unwrap();
     let new = program(ORDER);

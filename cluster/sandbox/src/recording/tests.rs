@@ -1,4 +1,4 @@
-//! Recordings that are played by the scripts that were recorded, and by others.
+//! Tests playing recordings with unchanged and changed scripts.
 
 use std::sync::Arc;
 
@@ -33,7 +33,7 @@ fn program(text: &str) -> Arc<Program> {
     Arc::new(compiled.unwrap().program)
 }
 
-/// Answers what rates are, at once.
+/// Replies immediately with a rate of 2.
 struct Rates;
 
 impl Outside for Rates {
@@ -49,7 +49,7 @@ fn at(text: &str) -> Address {
     Address::parse(Namespace::default(), text).unwrap()
 }
 
-/// Two workers of which one asks the other, as a cluster would have kept their histories.
+/// Records two workers, one of which calls the other.
 fn recorded(program: &Arc<Program>) -> Recording {
     let mut sandbox = Sandbox::empty(Settings::default(), Rates).unwrap();
     sandbox.deploy(program, &["Account"]).unwrap();
@@ -102,12 +102,12 @@ fn what_was_recorded_comes_again_also_from_the_file() {
         None
     );
     for (wrong, why) in [
-        (&text[..text.len() / 2], "only a part"),
+        (&text[..text.len() / 2], "truncated JSON"),
         (
             &text.replace("\"amount\":30", "\"amount\":31"),
-            "was changed",
+            "was modified",
         ),
-        ("{}", "no recording"),
+        ("{}", "not a recording"),
     ] {
         let error = read(wrong).unwrap_err().to_string();
         assert!(error.contains(why), "{error}");
@@ -128,7 +128,7 @@ fn a_difference_names_the_sender_and_its_line() {
     let found = differs("m.amount * r.rate", "m.amount");
     assert_eq!(
         found.what,
-        "Transfer/t1 at step 3, bank.js:10 makes another call to Account/ann"
+        "Transfer/t1 at step 3, bank.js:10 produces a different call to Account/ann"
     );
     assert_eq!(found.now.unwrap()["amount"], 30);
     let found = differs("delay(50)", "delay(70)");
@@ -167,7 +167,7 @@ fn other_code_leads_to_what_follows_from_it() {
     assert_eq!(
         ended[1].result.to_json(),
         "50",
-        "the answer reached who had asked"
+        "the reply reached the caller"
     );
 }
 
@@ -193,7 +193,10 @@ fn hidden_data_stands_nowhere_and_the_rest_stays() {
     let text = write(&recording);
     assert!(!text.contains("USD"), "{text}");
     let error = hide(&mut recording, &["amount".to_owned()], &programs).unwrap_err();
-    assert!(error.to_string().contains("compute with"), "{error}");
+    assert!(
+        error.to_string().contains("depend on the hidden data"),
+        "{error}"
+    );
     let error = hide(&mut recording, &["age".to_owned()], &programs).unwrap_err();
     assert!(error.to_string().contains("`age`"), "{error}");
 }

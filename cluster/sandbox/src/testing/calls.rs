@@ -1,8 +1,6 @@
-//! Calls of a test: those of the worker, which the test answers for the services, and those of the test,
-//! which the worker answers.
+//! Calls in a test: the test replies to the worker's calls on behalf of services, and can call the worker.
 //!
-//! Before it: the test. After it: the shard, which hears of its requests what a cluster would hear.
-//! Guarantees: a service that the test plays sees each attempt once. Leaves to others: errors, silence (`refusals`).
+//! A mock service sees each attempt once. Errors and progress reports are in `service_errors`.
 
 use cluster::dispatch::Word;
 use cluster::message::Body;
@@ -14,36 +12,36 @@ use super::record::Question;
 use super::services::Open;
 use super::{TestError, TestWorker, address, json, listed};
 
-/// Who asks where a test calls a worker.
+/// The sender of calls that a test makes.
 const CALLER: &str = "caller";
 
-/// What a service answers, if it does.
+/// A mock service. `None` leaves the call unanswered.
 pub(super) type Service = Box<dyn FnMut(&Value) -> Option<Value>>;
 
-/// A call of the worker or of a child that waits for its answer.
+/// A call by the worker or a child that awaits a reply.
 #[derive(Clone, Debug, PartialEq)]
 pub struct OpenCall<'a> {
-    /// Who waits.
+    /// The caller.
     pub from: &'a Address,
-    /// Whom it asked.
+    /// The target.
     pub to: &'a str,
-    /// What it asked.
+    /// The request body.
     pub message: &'a Data,
-    /// Names the call.
+    /// The call's id.
     pub call: CallId,
-    /// Which attempt it is, from 1.
+    /// The attempt number, starting at 1.
     pub attempt: u32,
-    /// Whether the service is to see it now.
+    /// Whether the service has yet to see this attempt.
     pub is_due: bool,
 }
 
 impl OpenCall<'_> {
-    /// What it asked, as JSON.
+    /// Returns the request body as JSON.
     pub fn json(&self) -> Value {
         json::value_of(self.message)
     }
 
-    /// Whether a service of this name, or instance of this address, was asked.
+    /// Returns whether the target has this name or address.
     fn is_to(&self, name: &str) -> bool {
         let named = address(self.to).is_some_and(|to| to.name() == name);
         self.to == name || named
@@ -51,7 +49,7 @@ impl OpenCall<'_> {
 }
 
 impl TestWorker {
-    /// Calls that wait for an answer, oldest first.
+    /// Returns the calls that await a reply, oldest first.
     pub fn open_calls(&self) -> Vec<OpenCall<'_>> {
         let open = self.services().into_iter();
         let open = open.flat_map(|services| &services.open);
@@ -60,16 +58,16 @@ impl TestWorker {
             .collect()
     }
 
-    /// Answers the oldest call to a service or worker.
+    /// Replies to the oldest open call to a service or worker.
     ///
     /// # Errors
-    /// No call to it waits.
+    /// Fails if there is no such call.
     pub fn reply(&mut self, name: &str, body: impl Into<Value>) -> Result<(), TestError> {
         let body = self.data_of(&body.into())?;
         self.reply_data(name, body)
     }
 
-    /// The same with data.
+    /// Like [`TestWorker::reply`], but takes a script value.
     pub fn reply_data(&mut self, name: &str, body: Data) -> Result<(), TestError> {
         let open = self.open_calls();
         let found = open.iter().find(|open| open.is_to(name));
@@ -77,19 +75,19 @@ impl TestWorker {
             let names = open.iter().map(|call| call.to.to_owned());
             return Err(TestError::NoCall {
                 name: name.to_owned(),
-                open: listed(names, "none waits"),
+                open: listed(names, "there are no open calls"),
             });
         };
         self.reply_to(call, body).map(drop)
     }
 
-    /// Answers one call. False where it does not wait any more.
+    /// Replies to one call. Returns `false` if the call is no longer open.
     pub fn reply_to(&mut self, call: CallId, body: Data) -> Result<bool, TestError> {
         self.say_to(call, Word::Answer(Some(Body::from_data(body))))
     }
 
-    /// Lets a service answer its calls, now and from now on, at the moment at which they are made; `None`
-    /// is silence.
+    /// Installs a mock service that replies immediately to open and future calls. Returning `None` leaves a call
+    /// unanswered.
     ///
     /// ```
     /// # use serde_json::json;
@@ -106,7 +104,7 @@ impl TestWorker {
     /// ```
     ///
     /// # Errors
-    /// An answer is not what JSON can say within its limits.
+    /// Fails if a reply is not a valid message.
     pub fn serve(
         &mut self,
         name: &str,
@@ -129,20 +127,20 @@ impl TestWorker {
         self.settle()
     }
 
-    /// Asks the worker, as `call` does; its answer, where it has given one.
+    /// Calls the worker and returns its reply, if it replies immediately.
     pub fn call(&mut self, message: impl Into<Value>) -> Result<Option<Value>, TestError> {
         let body = self.data_of(&message.into())?;
         let answer = self.call_data(body)?;
         Ok(answer.map(|answer| json::value_of(&answer)))
     }
 
-    /// The same with data.
+    /// Like [`TestWorker::call`], but with script values.
     pub fn call_data(&mut self, body: Data) -> Result<Option<Data>, TestError> {
         let call = self.ask(body)?;
         Ok(self.answer_to(call).cloned())
     }
 
-    /// Asks the worker; its answer may come at any time.
+    /// Calls the worker without waiting. Use [`TestWorker::reply_of`] to get the reply.
     pub fn ask(&mut self, body: Data) -> Result<CallId, TestError> {
         self.asked += 1;
         let call = CallId {
@@ -153,14 +151,14 @@ impl TestWorker {
         Ok(call)
     }
 
-    /// What the worker has answered so far to a call of the test.
+    /// Returns the worker's reply to a call of the test, if it has replied.
     pub fn answer_to(&self, call: CallId) -> Option<&Data> {
         let mut answers = self.record.answers.iter();
         let found = answers.find(|(known, _)| *known == call);
         found.map(|(_, answer)| answer)
     }
 
-    /// Lets the next call be answered by its service. False where there is none to answer.
+    /// Passes the next due call to its mock service. Returns `false` if there is none.
     pub(super) fn answer_next(&mut self) -> Result<bool, TestError> {
         let mut served = std::mem::take(&mut self.served);
         let open = self.open_calls();
@@ -186,7 +184,7 @@ impl TestWorker {
         Ok(true)
     }
 
-    /// The service has seen the last attempt of a call.
+    /// Marks the latest attempt of a call as seen by its service.
     pub(super) fn is_seen(&mut self, call: CallId) {
         let services = self.services_mut();
         let mut open = services.into_iter().flat_map(|services| &mut services.open);
@@ -195,7 +193,8 @@ impl TestWorker {
         }
     }
 
-    /// Says something to a call, and lets happen what follows. False where it does not wait any more.
+    /// Delivers a service's report on a call and runs the resulting work. Returns `false` if the call is no longer
+    /// open.
     pub(super) fn say_to(&mut self, call: CallId, word: Word) -> Result<bool, TestError> {
         let said = match &mut self.running {
             Some(running) => running.hear(call, word)?,

@@ -1,14 +1,14 @@
-//! Data as values of `serde_json`, without a way over text: each number keeps its last bit.
+//! Converts script values to `serde_json` values directly, so that numbers keep their exact bits.
 
 use serde_json::{Map, Number, Value};
 
 use vm::Data;
 use vm::data::PropertyTable;
 
-/// The largest whole number below which every whole number is a double.
+/// 2^53: every integer up to this magnitude is exact as a double.
 const WHOLE_MAX: f64 = 9_007_199_254_740_992.0;
 
-/// The value, as [`Data::to_json`] would write it.
+/// Returns the value that [`Data::to_json`] would write.
 pub(super) fn value_of(data: &Data) -> Value {
     match data {
         Data::Boolean(boolean) => Value::Bool(*boolean),
@@ -16,12 +16,12 @@ pub(super) fn value_of(data: &Data) -> Value {
         Data::Text(text) => Value::String(text.to_string()),
         Data::Array(array) => Value::Array(array.items().iter().map(value_of).collect()),
         Data::Object(object) => Value::Object(properties_of(object.properties())),
-        // The others are rare, and have no numbers that JSON would not show whole.
+        // The other types are rare and contain no numbers that the conversion through text would alter.
         _ => serde_json::from_str(&data.to_json()).unwrap_or_default(),
     }
 }
 
-/// Whole numbers as integers, so that they equal those that a test writes.
+/// Converts integral numbers to JSON integers, so that they equal the literals in tests.
 fn number_of(number: f64) -> Value {
     if number.fract() == 0.0 && number.abs() <= WHOLE_MAX {
         return Value::Number(Number::from(number as i64));

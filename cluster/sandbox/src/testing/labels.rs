@@ -1,6 +1,4 @@
-//! Sources as scripts write them, with texts for addresses.
-//!
-//! Before it: `sources`. After it: people. Guarantees: one text for each source. Leaves to others: what they say.
+//! Formats sources in script syntax for messages, with addresses as strings.
 
 use transport::Address;
 use vm::reactive::{Part, Source, instance_key};
@@ -8,7 +6,6 @@ use vm::{Data, Program};
 
 use crate::DEFAULT_KEY;
 
-/// A source as a script writes it.
 pub(super) fn of_source(source: &Source) -> String {
     match source {
         Source::State { of, name } => {
@@ -23,11 +20,11 @@ pub(super) fn of_source(source: &Source) -> String {
     }
 }
 
-/// The same of what is read of an instance.
+/// Formats a subscribed part of an instance.
 pub(super) fn of_part(program: &Program, of: &Address, part: &Part) -> String {
     match part {
         Part::State(name) => {
-            // The only instance of a worker elsewhere is what a script calls by the bare name.
+            // Scripts refer to the only instance of an external worker by its bare name.
             let is_bare = program.worker(of.name()).is_none() && of.key() == Some(DEFAULT_KEY);
             let of = if is_bare {
                 of.without_key()

@@ -1,8 +1,8 @@
-//! Tests of workers, for programs that embed the runtime; `troupe test` gives scripts the same.
+//! A test harness for workers, for programs that embed the runtime. `troupe test` offers the same to scripts.
 //!
-//! A [`TestWorker`] is one instance of a worker and its children, in a [`Sandbox`]. What they send to any other name is
-//! recorded, not delivered; the test plays the services. Guarantees: the same script, messages and seed give the same
-//! result; timers fire only when the test lets time pass. Leaves to others: what workers do (the shard).
+//! A [`TestWorker`] runs one instance and its children in a [`Sandbox`]. Messages to other names are recorded, not
+//! delivered, and the test mocks the services. The same script, messages and seed give the same result. Timers fire
+//! only when the test advances time.
 //!
 //! ```
 //! use serde_json::json;
@@ -73,67 +73,67 @@ use calls::Service;
 use record::Record;
 use running::Running;
 
-/// Why a test cannot go on.
+/// An error that stops a test.
 #[derive(Debug, thiserror::Error)]
 pub enum TestError {
-    /// The script does not compile: its diagnostics, as `check` prints them.
+    /// The script does not compile. Holds the diagnostics as `troupe check` prints them.
     #[error("the script does not compile\n{}", .0.join("\n"))]
     Script(Vec<String>),
-    /// There is no such worker, or workers go on without end.
+    /// The worker does not exist, or the workers exceeded the turn limit.
     #[error(transparent)]
     Run(#[from] RunError),
-    /// What was given is no message: only JSON is, with a depth and size that have limits.
-    #[error("this is no message: {0}")]
+    /// The value is not a valid message: JSON within the depth and size limits.
+    #[error("invalid message: {0}")]
     Message(#[from] JsonError),
-    /// The function `key` of the worker fails for its first message.
-    #[error("the worker's `key` fails for its first message: {0}")]
+    /// The worker's `key` function failed for its first message.
+    #[error("the worker's `key` function failed for its first message: {0}")]
     Key(Box<ScriptError>),
-    /// A function of the option `query` fails.
-    #[error("the query fails: {0}")]
+    /// A query function failed.
+    #[error("the query failed: {0}")]
     Query(Box<ScriptError>),
-    /// The function of the option `labels` fails.
-    #[error("the instance has no labels: {0}")]
+    /// The `labels` function failed.
+    #[error("the `labels` function failed: {0}")]
     Labels(String),
-    /// A query that the worker does not have.
-    #[error("`{worker}` has no query `{query}`: there are {known}")]
+    /// The worker has no such query.
+    #[error("`{worker}` has no query `{query}`; available queries: {known}")]
     NoQuery {
-        /// The worker that was asked.
+        /// The worker's name.
         worker: String,
-        /// What it was asked for.
+        /// The requested query.
         query: String,
-        /// Those that it has.
+        /// The worker's queries.
         known: String,
     },
-    /// An answer that no call waits for.
-    #[error("no call to `{name}` waits for an answer: {open}")]
+    /// The test replied, but no matching call is open.
+    #[error("no open call to `{name}`; {open}")]
     NoCall {
-        /// Who would answer.
+        /// The name of the replying service.
         name: String,
-        /// The calls that wait.
+        /// A description of the open calls.
         open: String,
     },
-    /// A source that nobody reads.
-    #[error("nobody reads `{source_text}` now: {read}")]
+    /// The test set a source that has no reader.
+    #[error("`{source_text}` has no reader; {read}")]
     NotRead {
-        /// What was to be set.
+        /// The source, in script syntax.
         source_text: String,
-        /// The sources that are read.
+        /// A description of the sources that have readers.
         read: String,
     },
-    /// A source that says by itself what it says.
+    /// The test set a source that cannot be overridden.
     #[error("`{source_text}` cannot be set: {why}")]
     NotSet {
-        /// What was to be set.
+        /// The source, in script syntax.
         source_text: String,
-        /// Why not.
+        /// The reason.
         why: &'static str,
     },
     /// An instance that is not part of the test.
-    #[error("`{address}` is neither the worker under test nor one of its children: {known}")]
+    #[error("`{address}` is neither the worker under test nor one of its children; {known}")]
     UnknownChild {
-        /// What was asked for.
+        /// The requested address.
         address: Address,
-        /// Those that there are.
+        /// A description of the existing children.
         known: String,
     },
 }
@@ -152,23 +152,24 @@ impl From<AddressError> for TestError {
 
 /// One instance of a worker and its children.
 ///
-/// It starts at once; one with `key` and no key from the test starts with its first message, which gives
-/// it its key. A turn with a script error does not fail the test by itself: see [`TestWorker::failures`].
+/// The instance starts immediately, unless the worker has a `key` function and the test specifies no key: then the
+/// first message starts it and determines its key. A script error does not fail the test automatically; see
+/// [`TestWorker::failures`].
 pub struct TestWorker {
     program: Arc<Program>,
     /// The worker's name.
     name: String,
-    /// What it starts with, until it has started.
+    /// The start options, until the instance has started.
     waiting: Option<TestOptions>,
     running: Option<Running>,
     limits: Limits,
     clock_ms: u64,
     record: Record,
-    /// Services that functions of the test play, by name.
+    /// Mock services by name.
     served: BTreeMap<String, Service>,
-    /// Calls that the test has made so far.
+    /// Number of calls that the test has made.
     asked: u64,
-    /// Whether its first message gave it its key.
+    /// Whether the key came from the first message.
     keyed_by_message: bool,
 }
 
@@ -176,7 +177,7 @@ impl TestWorker {
     /// Starts a worker of a program.
     ///
     /// # Errors
-    /// The program has no such worker, or several and none was named.
+    /// Fails if the worker is unknown or ambiguous.
     pub fn new(program: Arc<Program>, options: TestOptions) -> Result<TestWorker, TestError> {
         let name = named_worker(&program, options.worker.as_deref())?;
         let definition = program.worker(&name);
@@ -200,14 +201,13 @@ impl TestWorker {
         Ok(worker)
     }
 
-    /// Gives the worker a message, without a sender that it could answer; what follows happens at once,
-    /// timers aside.
+    /// Sends the worker a message without a sender, and runs all resulting work except timers.
     pub fn process_message(&mut self, message: impl Into<Value>) -> Result<(), TestError> {
         let body = self.data_of(&message.into())?;
         self.process_data(None, None, body)
     }
 
-    /// Gives the worker messages, one after the other.
+    /// Sends the worker several messages in order.
     pub fn process_messages(
         &mut self,
         messages: impl IntoIterator<Item = impl Into<Value>>,
@@ -217,7 +217,7 @@ impl TestWorker {
             .try_for_each(|message| self.process_message(message))
     }
 
-    /// Gives the worker a message from `NAME/KEY` or `NAME`: what it sends to `sender(h)` goes there.
+    /// Sends the worker a message from `NAME/KEY` or `NAME`, which the script sees as `sender(h)`.
     pub fn process_message_from(
         &mut self,
         sender: &str,
@@ -227,7 +227,7 @@ impl TestWorker {
         self.process_data(None, Some(sender), body)
     }
 
-    /// Gives a child a message.
+    /// Sends a message to a child.
     pub fn process_message_to(
         &mut self,
         child: &Address,
@@ -237,7 +237,7 @@ impl TestWorker {
         self.process_data(Some(child), None, body)
     }
 
-    /// Gives the worker, or a child, a message from a sender, where there is one.
+    /// Sends a script value to the worker or a child, optionally from a sender.
     pub fn process_data(
         &mut self,
         child: Option<&Address>,
@@ -248,11 +248,11 @@ impl TestWorker {
         self.give(child, sender, body, Intent::Tell)
     }
 
-    /// Lets time pass: timers fire in order, and restarts after failures are due.
+    /// Advances time, firing timers and restarts after failures in order.
     pub fn advance(&mut self, ms: u64) -> Result<(), TestError> {
         let to_ms = self.clock_ms.saturating_add(ms);
         loop {
-            // One by one, so that a service answers at the time of the call.
+            // Advance one timer at a time, so that mock services reply at the time of the call.
             let due_ms = self.next_due_ms().filter(|due_ms| *due_ms < to_ms);
             self.clock_ms = due_ms.unwrap_or(to_ms);
             if let Some(running) = &mut self.running {
@@ -265,8 +265,8 @@ impl TestWorker {
         }
     }
 
-    /// Has the worker, or a child, undo what its open sagas did, and end, as `troupe cancel` does. Where undos wait, time
-    /// has to pass or services have to answer before it has ended.
+    /// Cancels the worker or a child, like `troupe cancel`: it undoes its open sagas and ends. If an undo waits, the
+    /// test must advance time or reply before the run ends.
     pub fn cancel(&mut self, child: Option<&Address>) -> Result<(), TestError> {
         let target = self.meant(child)?;
         if let (Some(running), Some(target)) = (&mut self.running, target) {
@@ -275,28 +275,28 @@ impl TestWorker {
         self.settle()
     }
 
-    /// The worker, or a child of it. None before it has begun.
+    /// Returns the address of the worker or the given child, or `None` if the worker has not started.
     fn meant(&self, child: Option<&Address>) -> Result<Option<Address>, TestError> {
         let Some(running) = &self.running else {
             return Ok(None);
         };
-        let meant = child.unwrap_or(&running.root);
-        if *meant == running.root || self.record.children.contains(meant) {
-            return Ok(Some(meant.clone()));
+        let target = child.unwrap_or(&running.root);
+        if *target == running.root || self.record.children.contains(target) {
+            return Ok(Some(target.clone()));
         }
         let children = self.record.children.iter().map(ToString::to_string);
         Err(TestError::UnknownChild {
-            address: meant.clone(),
-            known: listed(children, "it has none"),
+            address: target.clone(),
+            known: listed(children, "it has no children"),
         })
     }
 
-    /// JSON as a message, within the limits of the test.
+    /// Converts JSON to a message within the test's limits.
     fn data_of(&self, value: &Value) -> Result<Data, TestError> {
         Ok(Data::from_json(&value.to_string(), &self.limits)?)
     }
 
-    /// Gives the worker, or a child, a message.
+    /// Sends a message to the worker or a child.
     fn give(
         &mut self,
         child: Option<&Address>,
@@ -317,7 +317,7 @@ impl TestWorker {
         self.settle()
     }
 
-    /// Starts the worker where it has not started: its key may come from its first message.
+    /// Starts the worker unless it has started. Its key may come from `first`.
     fn start(&mut self, first: Option<&Data>) -> Result<(), TestError> {
         let Some(mut options) = self.waiting.take() else {
             return Ok(());
@@ -335,7 +335,7 @@ impl TestWorker {
         self.settle()
     }
 
-    /// Records what happened, and lets services answer, until nothing is left to do at this moment.
+    /// Records events and lets mock services reply until no work is due.
     fn settle(&mut self) -> Result<(), TestError> {
         loop {
             if let Some(running) = &mut self.running {
@@ -351,22 +351,21 @@ impl TestWorker {
     }
 }
 
-/// `NAME/KEY` or `NAME`.
+/// Parses `NAME/KEY` or `NAME`.
 fn parsed(text: &str) -> Result<Address, AddressError> {
     Address::parse(Namespace::default(), text)
 }
 
-/// The same where it is one.
 fn address(text: &str) -> Option<Address> {
     parsed(text).ok()
 }
 
-/// A list for people.
+/// Lists the valid choices for an error message, or returns `none` if there are none.
 fn listed(items: impl Iterator<Item = String>, none: &str) -> String {
     let quoted: Vec<String> = items.map(|item| format!("`{item}`")).collect();
     if quoted.is_empty() {
         none.to_owned()
     } else {
-        format!("there are {}", quoted.join(", "))
+        format!("expected one of {}", quoted.join(", "))
     }
 }

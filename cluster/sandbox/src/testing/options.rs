@@ -1,23 +1,24 @@
-//! What a worker under test is started with.
+//! Start options of a worker under test.
 
 use vm::{Data, Limits};
 
 use crate::Settings;
 
-/// What a worker under test is started with.
+/// Start options of a worker under test.
 #[derive(Clone, Debug)]
 pub struct TestOptions {
-    /// The worker; may be left out where the module exports one only.
+    /// The worker; optional if the module exports only one.
     pub worker: Option<String>,
-    /// Its key: that of the first message for a worker with `key`, else `default`, where left out.
+    /// Its key. Defaults to the key of the first message if the worker has a `key` function, and to `default`
+    /// otherwise.
     pub key: Option<String>,
     /// Its config.
     pub config: Data,
-    /// The virtual clock's start, in milliseconds since 1970: 2000-01-01T00:00Z where left out.
+    /// The virtual clock's start, in milliseconds since 1970. Defaults to 2000-01-01T00:00Z.
     pub now_ms: u64,
-    /// What chance comes from.
+    /// The random seed.
     pub seed: u64,
-    /// What turns may use.
+    /// Resource limits for turns.
     pub limits: Limits,
 }
 

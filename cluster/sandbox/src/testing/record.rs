@@ -1,8 +1,6 @@
-//! What a test sees of a run: what was sent to others, failures, dead letters, lines of `console.log`.
+//! Collects the outgoing messages, failures, dead letters and `console.log` lines of a test.
 //!
-//! Before it: events of the sandbox. After it: the views of `TestWorker`. Guarantees: what other instances do that run
-//! beside the worker under test (other keys of it, reactive functions) is no part of what it emitted.
-//! Leaves to others: calls that wait (`services`).
+//! Messages of other instances in the sandbox (other keys of the worker, reactive functions) do not count as emitted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,22 +11,21 @@ use vm::{CallId, Data, Intent, ScriptError};
 use super::json;
 use crate::Event;
 
-/// All that happened so far.
+/// The events of a test so far.
 #[derive(Debug, Default)]
 pub(super) struct Record {
     pub(super) emitted: Vec<Emitted>,
     pub(super) failures: Vec<Failure>,
     pub(super) dead_letters: Vec<DeadLetter>,
     pub(super) log: Vec<Logged>,
-    /// Children, and children of children, in the order in which they were spawned.
+    /// All descendants, in spawn order.
     pub(super) children: Vec<Address>,
-    /// Answers to calls of the test.
+    /// Replies to the test's calls.
     pub(super) answers: Vec<(CallId, Data)>,
-    /// All calls of workers: whom and what they asked first.
+    /// The original target and body of every call that a worker made.
     pub(super) questions: BTreeMap<CallId, Question>,
 }
 
-/// A call as its worker made it.
 #[derive(Debug)]
 pub(super) struct Question {
     pub(super) from: Address,
@@ -45,14 +42,14 @@ pub struct Emitted {
     pub from: Address,
     /// `outbox`, `NAME/KEY` of an instance, or a bare name.
     pub to: String,
-    /// What was said.
+    /// The message body.
     pub message: Data,
-    /// Whether it asks, tells or answers.
+    /// The kind of message: one-way, call or reply.
     pub intent: Intent,
 }
 
 impl Emitted {
-    /// The message as JSON.
+    /// Returns the body as JSON.
     pub fn json(&self) -> Value {
         json::value_of(&self.message)
     }
@@ -63,43 +60,43 @@ impl Emitted {
 pub struct Failure {
     /// Virtual milliseconds from the start.
     pub at_ms: u64,
-    /// The worker that it happened to.
+    /// The instance that failed.
     pub worker: Address,
-    /// What went wrong.
+    /// The error.
     pub error: ScriptError,
-    /// When it goes on, where its options say so.
+    /// Time of the restart, if the worker's options specify one.
     pub restarts_at_ms: Option<u64>,
 }
 
-/// A message that nobody took, or whose turn failed.
+/// A message that could not be delivered, or whose turn failed.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DeadLetter {
     /// Virtual milliseconds from the start.
     pub at_ms: u64,
-    /// For whom.
+    /// The recipient.
     pub to: Address,
-    /// What was said.
+    /// The message body.
     pub message: Data,
-    /// What went wrong.
+    /// The error.
     pub cause: ScriptError,
 }
 
 /// A line of `console.log`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Logged {
-    /// Which worker.
+    /// The instance that logged.
     pub worker: Address,
-    /// What it wrote.
+    /// The logged line.
     pub line: String,
 }
 
 impl Record {
-    /// Whether an instance is the worker under test or one of its children.
+    /// Returns whether `address` is the worker under test or one of its descendants.
     fn is_inside(&self, root: &Address, address: &Address) -> bool {
         address == root || self.children.contains(address)
     }
 
-    /// Adds what happened. `functions` are the names of reactive functions, which belong to whoever reads them.
+    /// Adds an event. `functions` are the names of the reactive functions, whose log lines are included.
     pub(super) fn add(&mut self, root: &Address, functions: &BTreeSet<String>, event: Event) {
         match event {
             Event::Sent {
@@ -131,7 +128,7 @@ impl Record {
                 intent,
                 cause,
             } => {
-                // An answer to somebody whom the test plays has arrived.
+                // A reply to a sender that the test impersonates counts as delivered.
                 let sent = from.filter(|_| !matches!(intent, Intent::Answer(_)));
                 let sent = sent.is_some_and(|from| self.is_inside(root, &from));
                 if sent || self.is_inside(root, &to) {
@@ -159,7 +156,7 @@ impl Record {
             {
                 self.log.push(Logged { worker, line });
             }
-            // A reply that nobody waits for any more: history notes it, nothing else does.
+            // Late replies appear only in history.
             Event::Late { .. } | Event::Failed { .. } | Event::Console { .. } => {}
         }
     }

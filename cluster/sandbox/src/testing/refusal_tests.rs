@@ -1,4 +1,4 @@
-//! Unit tests of services that do not answer: what a worker is told.
+//! Tests the errors that a worker receives if a service fails or does not reply.
 
 use serde_json::{Value, json};
 

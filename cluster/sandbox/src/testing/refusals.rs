@@ -1,7 +1,6 @@
-//! Services of a test that do not answer: errors, work in progress, silence.
+//! Mock service responses other than a reply: errors, progress reports and no response.
 //!
-//! Before it: a service that a test plays. After it: the shard, which asks again or ends the call as in a cluster.
-//! Guarantees: rests and the table of codes are those of a cluster. Leaves to others: answers (`calls`).
+//! The shard retries or ends the call with the same backoff and status code rules as in a cluster.
 
 use cluster::codes;
 use cluster::dispatch::{ServiceError, Word};
@@ -10,23 +9,23 @@ use vm::{CallId, Data};
 
 use super::{TestError, TestWorker};
 
-/// An error that a service of a test answers with.
+/// An error response of a mock service.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Refusal {
-    /// The code, as HTTP has it.
+    /// The HTTP status code.
     pub status: u16,
-    /// What happened.
+    /// The error message.
     pub message: String,
-    /// What is said besides.
+    /// The response body.
     pub body: Option<Data>,
 }
 
-/// What a service of a test says while it works.
+/// A mock service's report that it is still working.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Work {
-    /// For how long it is not asked again, in milliseconds.
+    /// Milliseconds until the request is retried.
     pub for_ms: u64,
-    /// How far it has come, where it tells.
+    /// The progress value, if any.
     pub progress: Option<Data>,
 }
 
@@ -43,19 +42,19 @@ impl Refusal {
 }
 
 impl TestWorker {
-    /// Answers a call with an error: it is asked again after a rest where that may pass, else the call ends. False where
-    /// it does not wait any more.
+    /// Responds to a call with an error. A transient error is retried after a backoff; any other ends the call. Returns
+    /// `false` if the call is no longer open.
     ///
     /// # Errors
-    /// Workers that go on without end.
+    /// Fails if the workers exceed the turn limit.
     pub fn refuse_to(&mut self, call: CallId, refusal: &Refusal) -> Result<bool, TestError> {
         self.say_to(call, Word::Error(refusal.to_error()))
     }
 
-    /// Says nothing to a call, or that the service works on it: it is asked again after that time.
+    /// Leaves a call unanswered. With `work`, reports that the service is working, which postpones the retry.
     ///
     /// # Errors
-    /// Workers that go on without end.
+    /// Fails if the workers exceed the turn limit.
     pub fn leave_open(&mut self, call: CallId, work: Option<Work>) -> Result<(), TestError> {
         let Some(Work { for_ms, progress }) = work else {
             self.is_seen(call);

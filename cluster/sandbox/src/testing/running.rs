@@ -1,7 +1,4 @@
-//! The sandbox of a test: the worker under test, the reactive functions of its script, and whom the test plays.
-//!
-//! Before it: `TestWorker`. After it: the sandbox. Guarantees: no other worker of the script runs, because no other has
-//! its name there. Leaves to others: what the test says.
+//! The sandbox of a started test. Only the worker under test and the script's reactive functions are deployed in it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,10 +17,10 @@ use super::stand_in::{self, TestEngine};
 use crate::run::{RunError, begin, instance};
 use crate::{End, Sandbox, Settings};
 
-/// How many messages may cause one another in a test: a circle of workers ends soon.
+/// Maximum length of a causal chain of messages, low enough to stop message cycles quickly.
 const CHAIN_HOPS: u32 = 10_000;
 
-/// A worker that has begun.
+/// A started worker under test.
 pub(super) struct Running {
     pub(super) sandbox: Sandbox<Services>,
     /// The worker under test.
@@ -68,13 +65,12 @@ impl Running {
         })
     }
 
-    /// How an instance stands.
     pub(super) fn end_of(&self, instance: &Address) -> Option<End> {
         let end = self.sandbox.end_of(&self.program, instance);
-        end.expect("what the sandbox has written can be read")
+        end.expect("the sandbox can read its own state")
     }
 
-    /// The value of the open `withState` block of an instance that has a name by `as`, or of the outermost one.
+    /// Returns the value of the open `withState` block with the given `as` name, or of the outermost block.
     pub(super) fn state_of(&self, instance: &Address, name: Option<&str>) -> Option<Data> {
         let worker = self.worker(instance)?;
         match name {
@@ -86,7 +82,7 @@ impl Running {
         }
     }
 
-    /// The run of an instance of the script, between two turns.
+    /// Returns the run of an instance between two turns.
     pub(super) fn worker(&self, instance: &Address) -> Option<Worker> {
         let view = self.view(instance)?;
         read(query::run(&self.program, &view))
@@ -96,12 +92,11 @@ impl Running {
         read(query::instance(self.sandbox.state(), instance))
     }
 
-    /// What an instance is found by.
     pub(super) fn labels_of(&self, instance: &Address) -> LabelsRecord {
         read(query::labels(self.sandbox.state(), instance))
     }
 
-    /// Lets a service say something to a call. False where it does not wait any more.
+    /// Delivers a service's report on a call. Returns `false` if the call is no longer open.
     pub(super) fn hear(&mut self, call: CallId, word: Word) -> Result<bool, TestError> {
         let mut open = self.sandbox.outside_mut().open.iter_mut();
         let Some(open) = open.find(|open| open.call == call) else {
@@ -110,7 +105,7 @@ impl Running {
         open.is_due = false;
         let request = open.request.stamp.id;
         self.sandbox.hear(request, word)?;
-        // What was answered or refused for good waits no more; what rests does.
+        // A reply or a permanent error closes the call. A call in backoff stays open.
         if !read(query::is_asked(self.sandbox.state(), request)) {
             let open = &mut self.sandbox.outside_mut().open;
             open.retain(|open| open.call != call);
@@ -118,7 +113,7 @@ impl Running {
         Ok(true)
     }
 
-    /// Lets what the test has set speak for an instance that is not there.
+    /// Starts a stand-in that publishes the values that the test has set for a missing instance.
     pub(super) fn start_stand_in(&mut self, instance: &Address) -> Result<(), TestError> {
         let program = self.sandbox.install(stand_in::PROGRAM.into())?;
         self.sandbox.start_in(program, instance, Data::Undefined)?;
@@ -126,7 +121,7 @@ impl Running {
     }
 }
 
-/// What a query says of the sandbox's own state.
+/// Unwraps a query of the sandbox's own state.
 pub(super) fn read<T>(found: Result<T, QueryError>) -> T {
-    found.expect("what the sandbox has written can be read")
+    found.expect("the sandbox can read its own state")
 }

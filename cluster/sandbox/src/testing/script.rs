@@ -16,10 +16,10 @@ pub struct Script {
 }
 
 impl Script {
-    /// Compiles a script from its name (which says whether it is TypeScript) and its text.
+    /// Compiles a script. The extension of `name` selects JavaScript or TypeScript.
     ///
     /// # Errors
-    /// Its diagnostics, as `check` prints them.
+    /// Returns the diagnostics as `troupe check` prints them.
     pub fn compile(name: &str, text: &str) -> Result<Script, TestError> {
         let source = Source::new(name, text);
         match compiler::compile(&source, &BuildLimits::default()) {
@@ -31,10 +31,10 @@ impl Script {
         }
     }
 
-    /// Compiles a script with the files that it imports.
+    /// Compiles a script and its imports.
     ///
     /// # Errors
-    /// As for [`Script::compile`].
+    /// See [`Script::compile`].
     pub fn compile_files(entry: &str, files: &dyn Files) -> Result<Script, TestError> {
         match compiler::compile_files(entry, files, &BuildLimits::default()) {
             Ok(compiled) => Ok(Script::of(Arc::new(compiled.program))),
@@ -42,12 +42,12 @@ impl Script {
         }
     }
 
-    /// A program that is compiled already.
+    /// Wraps a compiled program.
     pub fn of(program: Arc<Program>) -> Script {
         Script { program }
     }
 
-    /// A worker of it, to be started.
+    /// Returns a builder for one of the script's workers.
     pub fn worker(&self, name: &str) -> NewWorker {
         NewWorker {
             script: self.clone(),
@@ -59,21 +59,21 @@ impl Script {
         }
     }
 
-    /// Starts the only worker of it.
+    /// Starts the script's only worker.
     ///
     /// # Errors
-    /// It has several.
+    /// Fails if the script has several workers.
     pub fn start(&self) -> Result<TestWorker, TestError> {
         TestWorker::new(self.program.clone(), TestOptions::default())
     }
 
-    /// The program.
+    /// Returns the program.
     pub fn program(&self) -> &Arc<Program> {
         &self.program
     }
 }
 
-/// A worker of a script, to be started with what is said of it.
+/// A builder for a worker under test.
 #[derive(Clone, Debug)]
 pub struct NewWorker {
     script: Script,
@@ -82,45 +82,45 @@ pub struct NewWorker {
 }
 
 impl NewWorker {
-    /// Starts it with a config.
+    /// Sets the config.
     #[must_use]
     pub fn config(mut self, config: Value) -> NewWorker {
         self.config = Some(config);
         self
     }
 
-    /// Starts it as `NAME/KEY`.
+    /// Sets the instance key.
     #[must_use]
     pub fn key(mut self, key: impl Into<String>) -> NewWorker {
         self.options.key = Some(key.into());
         self
     }
 
-    /// Draws chance from a seed.
+    /// Sets the random seed.
     #[must_use]
     pub fn seed(mut self, seed: u64) -> NewWorker {
         self.options.seed = seed;
         self
     }
 
-    /// Starts the virtual clock at a time, in milliseconds since 1970.
+    /// Sets the start of the virtual clock, in milliseconds since 1970.
     #[must_use]
     pub fn now_ms(mut self, now_ms: u64) -> NewWorker {
         self.options.now_ms = now_ms;
         self
     }
 
-    /// Bounds what turns may use.
+    /// Sets the resource limits for turns.
     #[must_use]
     pub fn limits(mut self, limits: Limits) -> NewWorker {
         self.options.limits = limits;
         self
     }
 
-    /// Starts it.
+    /// Starts the worker.
     ///
     /// # Errors
-    /// The script has no such worker, or the config is not what JSON can say.
+    /// Fails if the script has no such worker or the config is not a valid message.
     pub fn start(mut self) -> Result<TestWorker, TestError> {
         if let Some(config) = &self.config {
             self.options.config = Data::from_json(&config.to_string(), &self.options.limits)?;

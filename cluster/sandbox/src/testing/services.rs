@@ -1,8 +1,6 @@
-//! The services that a test plays: which calls wait for a word, and what was said of effects.
+//! Tracks the open calls to mock services and the effect values that a test has set.
 //!
-//! Before it: the sandbox, which asks as a cluster would. After it: `calls`, where the test answers.
-//! Guarantees: a call stays open until it is answered, given up or refused for good. Leaves to others: attempts and rests
-//! (the shard).
+//! A call stays open until it gets a reply, is abandoned or fails permanently.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -14,22 +12,21 @@ use vm::{CallId, Data};
 use crate::Outside;
 use crate::event::data;
 
-/// All that waits, and what effects are answered with.
 pub(super) struct Services {
-    /// Oldest first.
+    /// Open calls, oldest first.
     pub(super) open: VecDeque<Open>,
-    /// Names of reactive functions: what they ask is a source, which the test may set.
+    /// Names of the reactive functions. Their calls are effects, which the test can set.
     pub(super) functions: BTreeSet<String>,
-    /// Service, request and answer of each effect that was set.
+    /// Service, request and reply of each effect that was set.
     pub(super) effects: Vec<(String, Data, Data)>,
 }
 
-/// A call that waits for a word.
+/// A call that awaits a response.
 pub(super) struct Open {
     pub(super) call: CallId,
-    /// Its last attempt.
+    /// Its latest attempt.
     pub(super) request: Dispatch,
-    /// Whether the service is to see it now.
+    /// Whether the service has yet to see that attempt.
     pub(super) is_due: bool,
 }
 
@@ -42,7 +39,7 @@ impl Services {
         }
     }
 
-    /// What was set of an effect.
+    /// Returns the reply that was set for an effect.
     pub(super) fn effect(&self, service: &str, request: &Data) -> Option<&Data> {
         let mut effects = self.effects.iter();
         let found = effects.find(|(known, asked, _)| known == service && asked == request);

@@ -1,7 +1,4 @@
-//! What a test has set, shared by the test and its stand-ins.
-//!
-//! Before it: `sources`. After it: `stand_in`. Guarantees: what was set stays as long as the test.
-//! Leaves to others: telling it (the shard).
+//! Source values that a test has set, shared with its stand-ins for the duration of the test.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -10,14 +7,14 @@ use transport::Address;
 use vm::reactive::{Part, told_nothing};
 use vm::{CallId, Data};
 
-/// What was set; clones are the same.
+/// Clones share their content.
 #[derive(Clone, Default)]
 pub(super) struct SetSources(Arc<Mutex<Content>>);
 
 #[derive(Default)]
 struct Content {
     told: BTreeMap<Address, BTreeMap<Part, Data>>,
-    /// Who asked a worker that does not run in the test.
+    /// Callers of workers that do not run in the test.
     callers: BTreeMap<CallId, Address>,
 }
 
@@ -26,7 +23,7 @@ impl SetSources {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Sets what a part of a source tells. False where it was set to an equal value.
+    /// Sets the value of a part of a source. Returns `false` if the value is unchanged.
     pub(super) fn set(&self, source: &Address, part: Part, told: Data) -> bool {
         let mut content = self.lock();
         let parts = content.told.entry(source.clone()).or_default();
@@ -35,12 +32,12 @@ impl SetSources {
         is_news
     }
 
-    /// Whether something of the source was set.
+    /// Returns whether any part of the source was set.
     pub(super) fn has(&self, source: &Address) -> bool {
         self.lock().told.contains_key(source)
     }
 
-    /// Whether the result of a reactive function was set.
+    /// Returns whether the source is a reactive function whose result was set.
     pub(super) fn is_function(&self, source: &Address) -> bool {
         let content = self.lock();
         let parts = content.told.get(source);

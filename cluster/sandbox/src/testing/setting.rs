@@ -1,8 +1,7 @@
-//! Tells the readers of a source what a test has set.
+//! Publishes a value that a test has set to the readers of the source.
 //!
-//! Before it: `sources`. After it: stand-ins in the shard (`stand_in`), or answers to what functions ask services.
-//! Guarantees: what was set stays, and is told to whoever reads it later. Leaves to others: versions, equal values (the
-//! shard).
+//! States and results are published by stand-ins in the shard, and effects as service replies. Later readers receive
+//! the value too.
 
 use std::collections::BTreeSet;
 
@@ -18,13 +17,13 @@ use super::running::{Running, read};
 use super::{TestError, labels, stand_in};
 use crate::{DEFAULT_KEY, Given, SandboxError};
 
-/// Why a source cannot be set.
+/// The reason why a source cannot be set.
 pub(super) enum Refused {
-    /// Nobody reads it.
+    /// The source has no reader.
     NotRead,
-    /// It says by itself what it says.
+    /// The source cannot be overridden.
     NotSet(&'static str),
-    /// The sandbox cannot go on.
+    /// The sandbox failed.
     Run(TestError),
 }
 
@@ -47,12 +46,12 @@ impl From<AddressError> for Refused {
 }
 
 impl Running {
-    /// The parts of instances that somebody reads.
+    /// Returns the instance parts that have readers.
     fn parts(&self) -> Vec<(Address, Part)> {
         read(query::sources(self.sandbox.state()))
     }
 
-    /// What the reactive functions ask that are read: who asks, by which call, which service and what.
+    /// Returns the effects of the subscribed reactive functions: caller, call, service and request.
     fn effects(&self) -> Vec<(Address, CallId, vm::Address, Data)> {
         let results = self
             .parts()
@@ -71,7 +70,7 @@ impl Running {
         effects
     }
 
-    /// What is read, as a script writes it; clocks aside.
+    /// Returns the sources that have readers, in script syntax, except clocks.
     pub(super) fn sources(&self) -> BTreeSet<String> {
         let parts = self.parts().into_iter();
         let parts = parts.map(|(of, part)| labels::of_part(&self.program, &of, &part));
@@ -82,7 +81,7 @@ impl Running {
         parts.chain(effects).collect()
     }
 
-    /// Sets what a source says.
+    /// Sets the value or error of a source.
     pub(super) fn set_source(&mut self, source: &Source, said: Said) -> Result<(), Refused> {
         match (source, said) {
             (Source::State { of, name }, said) => {
@@ -106,9 +105,9 @@ impl Running {
                 self.set_effect(&service.name, request, &answer)
             }
             (Source::Effect { .. }, Said::Error(_)) => Err(Refused::NotSet(
-                "a service answers values and has no error of its own",
+                "an effect can only be set to a value, not to an error",
             )),
-            (Source::Clock { .. }, _) => Err(Refused::NotSet("time passes by `advance`")),
+            (Source::Clock { .. }, _) => Err(Refused::NotSet("move the clock with `advance`")),
         }
     }
 
@@ -120,7 +119,7 @@ impl Running {
         let view = self.view(&of);
         if part != Part::Result && view.is_some() && !self.set.has(&of) {
             return Err(Refused::NotSet(
-                "its worker runs in the test, so send it what it makes the state of",
+                "its worker runs in the test; send it messages to change its state",
             ));
         }
         let reads = self.read_by(&of);
@@ -145,7 +144,7 @@ impl Running {
         Ok(())
     }
 
-    /// The numbers of what a reactive function reads, which it lets go when it is computed no more.
+    /// Returns the subscription numbers of a reactive function, which it releases when it is overridden.
     fn read_by(&self, function: &Address) -> Data {
         let computed = Some(function).filter(|function| !self.set.has(function));
         let worker = computed.and_then(|function| self.worker(function));
@@ -154,7 +153,7 @@ impl Running {
         Data::array(numbers.collect()).unwrap_or_default()
     }
 
-    /// Whoever asked services is computed no more.
+    /// Withdraws the open calls of an overridden function.
     fn withdraw_questions(&mut self, from: &Address) -> Result<(), TestError> {
         let open = self.sandbox.outside().open.iter();
         let own = open.filter(|open| open.request.from.as_ref() == Some(from));
@@ -172,11 +171,11 @@ impl Running {
         Ok(())
     }
 
-    /// Answers the functions that ask a service this, and all that will.
+    /// Sets the reply to a request for all current and future functions that make it.
     fn set_effect(&mut self, service: &str, request: &Data, answer: &Data) -> Result<(), Refused> {
         let effects = self.effects().into_iter();
-        let asked = effects.filter(|(_, _, to, asked)| to.name == service && asked == request);
-        let askers: Vec<(Address, CallId)> = asked.map(|(of, call, ..)| (of, call)).collect();
+        let matching = effects.filter(|(_, _, to, asked)| to.name == service && asked == request);
+        let askers: Vec<(Address, CallId)> = matching.map(|(of, call, ..)| (of, call)).collect();
         if askers.is_empty() {
             return Err(Refused::NotRead);
         }
@@ -193,7 +192,7 @@ impl Running {
         for (to, call) in askers {
             let word = Word::Answer(Some(Body::from_data(answer.clone())));
             if !self.hear(call, word)? {
-                // It has been answered before: the service says something else now.
+                // The call already got a reply, so deliver the new value as an update.
                 self.sandbox.give(Given {
                     to,
                     from: Some(service.clone()),

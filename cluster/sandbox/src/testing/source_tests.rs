@@ -1,4 +1,4 @@
-//! Unit tests of sources in tests: values, errors, effects, functions that are replaced, what is refused.
+//! Tests setting sources: values, errors, effects, overridden functions and rejected attempts.
 
 use serde_json::{Value, json};
 use vm::data::ErrorKind;
@@ -41,13 +41,13 @@ fn total() -> TestSource {
 fn states_and_effects_are_what_the_test_says() {
     let mut desk = start(DESK, "Desk");
     desk.set_source(&balance("a"), 1).unwrap();
-    // The second function asks the same; it is answered as the first was.
+    // The second function makes the same request and gets the same reply.
     desk.set_source(&rate(), json!({ "rate": 2 })).unwrap();
     assert_eq!(desk.emitted_messages(), [] as [Value; 0]);
     desk.set_source(&balance("b"), 6).unwrap();
     assert_eq!(desk.emitted_messages(), [json!(14)]);
     assert!(desk.open_calls().is_empty());
-    // A service may answer again: the question is one source.
+    // An effect can be set again: the request identifies one source.
     desk.set_source(&rate(), json!({ "rate": 1 })).unwrap();
     desk.set_source(&rate(), json!({ "rate": 3 })).unwrap();
     assert_eq!(desk.emitted_messages(), [json!(14), json!(21)]);
@@ -102,11 +102,11 @@ fn what_nobody_reads_or_says_itself_is_refused() {
     let error = desk.set_source(&balance("z"), 1).unwrap_err();
     assert_eq!(
         error.to_string(),
-        r#"nobody reads `stateOf("Account/z", "balance")` now: what is read is `Total(["a","b"])`, `Worth("a")`, `effect("Rates", {"to":"EUR"})`, `stateOf("Account/a", "balance")`"#
+        r#"`stateOf("Account/z", "balance")` has no reader; the sources being read are `Total(["a","b"])`, `Worth("a")`, `effect("Rates", {"to":"EUR"})`, `stateOf("Account/a", "balance")`"#
     );
     let error = desk.set_source(&TestSource::Clock { ms: 1000 }, 1);
     assert!(
-        error.unwrap_err().to_string().contains("by `advance`"),
+        error.unwrap_err().to_string().contains("with `advance`"),
         "a clock"
     );
     desk.set_source(&balance("a"), 1).unwrap();
@@ -145,7 +145,7 @@ fn a_value_stays_for_those_who_read_it_later() {
         "Limit",
     );
     limit.set_source(&balance("ann"), 3).unwrap();
-    // A minute after its last reader has gone the function ends; it begins again with the next wait.
+    // The function ends a minute after its last reader leaves, and restarts with the next wait.
     limit.advance(70_000).unwrap();
     assert_eq!(limit.sources(), [] as [&str; 0]);
     let again = limit.set_source(&balance("ann"), 4).unwrap_err();
@@ -163,5 +163,5 @@ fn a_function_that_is_set_stays_so_when_it_begins_again() {
     assert_eq!(desk.emitted_messages(), [json!(12), json!(20)]);
     desk.advance(120_000).unwrap();
     assert_eq!(desk.sources(), [r#"Total(["a","b"])"#]);
-    assert!(desk.open_calls().is_empty(), "what it asked is withdrawn");
+    assert!(desk.open_calls().is_empty(), "its calls are withdrawn");
 }

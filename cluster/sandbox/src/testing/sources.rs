@@ -1,7 +1,4 @@
-//! Sources of reactive functions and of waits for values: a test says what those say that do not run in it.
-//!
-//! Before it: the test. After it: `setting`. Guarantees: what cannot be set is refused, with what can.
-//! Leaves to others: telling the readers.
+//! Lets a test set the sources of reactive functions and of `waitForValue` that do not run in the test.
 
 use serde::Deserialize;
 use serde_json::Value;
@@ -13,14 +10,14 @@ use super::running::Running;
 use super::setting::Refused;
 use super::{TestError, TestWorker, labels};
 
-/// A source, as a script writes it: `stateOf(…)`, `Name(…)`, `effect(…)` or `clock(…)`.
+/// A source: `stateOf(…)`, `Name(…)`, `effect(…)` or `clock(…)` in a script.
 ///
-/// Also read from JSON: `{ "source": "state", "of": "Account/ann", "name": "balance" }`, `{ "source":
-/// "result", "of": "Exposure", "args": ["ann"] }`, `{ "source": "effect", "of": "Rates", "request": … }`.
+/// Deserializes from JSON: `{ "source": "state", "of": "Account/ann", "name": "balance" }`, `{ "source": "result",
+/// "of": "Exposure", "args": ["ann"] }`, `{ "source": "effect", "of": "Rates", "request": … }`.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(tag = "source", rename_all = "lowercase")]
 pub enum TestSource {
-    /// The state that `as` gave a name.
+    /// A state that was named with `as`.
     State {
         /// `NAME/KEY` of the instance.
         of: String,
@@ -35,14 +32,14 @@ pub enum TestSource {
         #[serde(rename = "args")]
         arguments: Vec<Value>,
     },
-    /// The answer of a service.
+    /// The reply of a service.
     Effect {
         /// The service.
         of: String,
-        /// What it is asked.
+        /// The request body.
         request: Value,
     },
-    /// The time, which no test sets: it passes by [`TestWorker::advance`].
+    /// The clock. It cannot be set; use [`TestWorker::advance`].
     Clock {
         /// Its period in milliseconds.
         ms: u64,
@@ -70,8 +67,8 @@ impl TestSource {
 }
 
 impl TestWorker {
-    /// Sets what a source says: its readers are told, as by the source itself, with a version that grows.
-    /// An equal value changes nothing. A reactive function that is set is computed no more.
+    /// Sets the value of a source and notifies its readers with a higher version. An equal value has no effect. A
+    /// reactive function that is set is no longer computed.
     ///
     /// ```
     /// use serde_json::json;
@@ -89,8 +86,8 @@ impl TestWorker {
     /// ```
     ///
     /// # Errors
-    /// Nobody reads the source; it is a state of a worker that runs in the test, or a clock; the value is
-    /// not what JSON can say.
+    /// Fails if the source has no reader, is a clock or is the state of a worker that runs in the test, or if the value
+    /// is not a valid message.
     pub fn set_source(
         &mut self,
         source: &TestSource,
@@ -100,18 +97,18 @@ impl TestWorker {
         self.set_source_data(source, value)
     }
 
-    /// The same with data: a state may be `undefined`.
+    /// Like [`TestWorker::set_source`], but takes a script value, which may be `undefined`.
     ///
     /// # Errors
-    /// As for [`TestWorker::set_source`].
+    /// See [`TestWorker::set_source`].
     pub fn set_source_data(&mut self, source: &TestSource, value: Data) -> Result<(), TestError> {
         self.set_said(source, Said::Value(value))
     }
 
-    /// Lets a source have an error, which `get` throws and `waitForValue` fails with.
+    /// Sets a source to an error, which `get` throws and `waitForValue` fails with.
     ///
     /// # Errors
-    /// As for [`TestWorker::set_source`], and where the source is an effect: services answer values.
+    /// See [`TestWorker::set_source`]. Also fails for an effect, which can only have a value.
     pub fn fail_source(
         &mut self,
         source: &TestSource,
@@ -124,8 +121,8 @@ impl TestWorker {
         self.set_said(source, Said::Error(error))
     }
 
-    /// The sources that the worker, its children and the reactive functions below them read, as a script
-    /// writes them; clocks aside.
+    /// Returns the sources that the worker, its children and their reactive functions read, in script syntax, except
+    /// clocks.
     pub fn sources(&self) -> Vec<String> {
         let sources = self.running.as_ref().map(Running::sources);
         sources.unwrap_or_default().into_iter().collect()
@@ -144,7 +141,7 @@ impl TestWorker {
             Err(Refused::NotRead) => {
                 let read = match self.sources() {
                     read if read.is_empty() => "the worker reads no source".to_owned(),
-                    read => format!("what is read is `{}`", read.join("`, `")),
+                    read => format!("the sources being read are `{}`", read.join("`, `")),
                 };
                 return Err(TestError::NotRead { source_text, read });
             }
@@ -153,7 +150,6 @@ impl TestWorker {
         Err(TestError::NotSet { source_text, why })
     }
 
-    /// The source as the script has it.
     fn source(&self, source: &TestSource) -> Result<Source, TestError> {
         let address = |text: &str| match text.split_once('/') {
             Some((name, key)) => vm::Address::keyed(name, key),

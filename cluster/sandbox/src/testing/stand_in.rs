@@ -1,8 +1,8 @@
-//! Stand-ins for sources that a test sets: states of workers that do not run in it, and results of reactive functions.
+//! Stand-ins for the sources that a test sets: states of workers that do not run in it, and results of reactive
+//! functions.
 //!
-//! Before it: `sources`, which says what they tell. After it: the shard, for which they are instances like any other, so
-//! that versions, equal values and late readers are those of a cluster. Guarantees: a function that is set is computed
-//! no more, also when it begins anew. Leaves to others: which sources there are.
+//! The shard treats stand-ins as ordinary instances, so versions, equal values and late readers behave as in a cluster.
+//! An overridden function stays overridden when it restarts.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -22,20 +22,20 @@ use vm::{CallId, Data, Intent, Limits};
 use super::set_sources::SetSources;
 use crate::event::data;
 
-/// The program of workers that do not run in the test. The snapshot of a stand-in is this and its address.
+/// The program of stand-ins. A stand-in's snapshot is these bytes followed by its address.
 pub(super) const PROGRAM: &[u8] = b"stand-in of a test:";
 
-/// The number of a subscription that no worker has: by it an instance hears that a test has set it.
+/// A reserved subscription number that notifies an instance that the test has overridden it.
 pub(super) const SET: u64 = u64::MAX;
 
-/// Runs the program under test, and stand-ins.
+/// Runs the program under test and stand-ins.
 pub(super) struct TestEngine {
     pub(super) program: Arc<vm::Program>,
     pub(super) set: SetSources,
 }
 
 impl Engine for TestEngine {
-    /// A test installs its program, which is decoded already, and that of stand-ins.
+    /// A test installs only two programs: its own, which is already decoded, and that of the stand-ins.
     fn load(&self, bytes: &[u8]) -> Result<Arc<dyn Program>, String> {
         let script = (bytes != PROGRAM).then(|| script::decoded(Arc::clone(&self.program)));
         let set = self.set.clone();
@@ -43,7 +43,7 @@ impl Engine for TestEngine {
     }
 }
 
-/// The program under test; without a script that of stand-ins.
+/// The program under test, or that of the stand-ins if `script` is `None`.
 struct Tested {
     script: Option<Arc<dyn Program>>,
     set: SetSources,
@@ -109,13 +109,13 @@ impl Program for Tested {
                 Kind::StandIn(address.map_err(|error| error.to_string())?)
             }
             (None, Some(script)) => Kind::Script(script.resume(snapshot)?),
-            (None, None) => return Err("this is no stand-in".to_owned()),
+            (None, None) => return Err("not the snapshot of a stand-in".to_owned()),
         };
         Ok(self.run(kind))
     }
 }
 
-/// A run that a stand-in can take the place of.
+/// A run that a stand-in can replace.
 struct TestedRun {
     kind: Kind,
     set: SetSources,
@@ -127,7 +127,7 @@ enum Kind {
 }
 
 impl TestedRun {
-    /// The test has set what this instance says. A function lets go what it reads: `reads` has the numbers.
+    /// Turns the run into a stand-in. A reactive function releases the subscriptions whose numbers are in `reads`.
     fn be_set(&mut self, address: &Address, reads: &Data) -> Ran {
         let mut ran = waiting();
         if let Kind::Script(_) = self.kind {
@@ -142,7 +142,8 @@ impl TestedRun {
         ran
     }
 
-    /// A message for a worker that does not run in the test. Questions go on to whom the test plays.
+    /// Handles a message for a worker that does not run in the test: forwards calls to the test and replies to the
+    /// caller.
     fn pass_on(&self, address: &Address, input: Input<'_>) -> Ran {
         let mut ran = waiting();
         let (to, body, intent) = match input {
@@ -273,7 +274,7 @@ impl Run for TestedRun {
     }
 }
 
-/// A turn after which the run waits.
+/// Returns the result of a turn without effects.
 fn waiting() -> Ran {
     Ran {
         end: End::Waiting,

@@ -1,4 +1,4 @@
-//! Unit tests of the keys by which services know a step again, where the script gives them.
+//! Tests script-specified step keys, by which services recognize a repeated request.
 
 use vm::{Intent, StepKey};
 
@@ -16,7 +16,7 @@ fn keys(worker: &TestWorker) -> Vec<StepKey> {
     let key = |each: &Emitted| match each.intent {
         Intent::Step(key) | Intent::Repeat(key) => key,
         Intent::Request(_, terms) => terms.key,
-        _ => panic!("{} is told no step", each.to),
+        _ => panic!("the message to {} has no step key", each.to),
     };
     worker.emitted().iter().map(key).collect()
 }

@@ -1,4 +1,4 @@
-//! Unit tests of the harness: what is recorded, what is delivered, time, calls, children, failures.
+//! Tests the harness: recording and delivery of messages, time, calls, children and failures.
 
 use serde_json::{Value, json};
 use vm::Data;
@@ -101,7 +101,7 @@ fn the_test_answers_calls() {
     let error = worker.reply("Http", Value::Null).unwrap_err();
     assert_eq!(
         error.to_string(),
-        "no call to `Http` waits for an answer: there are `Prices`"
+        "no open call to `Http`; expected one of `Prices`"
     );
     worker.reply("Prices", json!({ "price": 3 })).unwrap();
     assert_eq!(worker.result(), Some(json!(3)));
@@ -206,7 +206,7 @@ fn failures_are_recorded_with_their_script_stack() {
         .unwrap();
     assert_eq!(worker.failures()[0].error.stack[0].line, 2);
     assert_eq!(worker.dead_letters()[0].message.to_json(), "{}");
-    // The failure does not keep it from the second message.
+    // The second message is processed despite the failure.
     assert_eq!(
         (worker.status(), worker.state(None)),
         (Status::Waiting, Some(json!(2)))
@@ -252,7 +252,7 @@ fn what_is_wrong_with_a_test_is_said() {
     let error = script.worker("B").start().err().unwrap();
     assert_eq!(
         error.to_string(),
-        "the module has no worker `B`: it has `A`"
+        "the module has no worker `B`; it exports `A`"
     );
     let mut worker = script.start().unwrap();
     let error = worker.process_message(json!({ "$x": 1 })).unwrap_err();
@@ -343,7 +343,7 @@ fn labels_say_what_the_state_was_after_the_last_turn() {
     let refused = order.labels(None).unwrap_err().to_string();
     assert!(refused.contains("E0319"), "{refused}");
     assert_eq!(order.status(), Status::Waiting);
-    // The run ends behind the block of its state.
+    // The run ends after its `withState` block has closed.
     let sent = json!({ "note": null, "phase": "sent" });
     order.process_message(sent).unwrap();
     assert_eq!(order.status(), Status::Completed);
@@ -392,7 +392,7 @@ fn a_query_looks_at_the_state_and_changes_nothing() {
     let unknown = ask(&order, "total", &[]).unwrap_err().to_string();
     assert_eq!(
         unknown,
-        "`Order` has no query `total`: there are count, from, now, none"
+        "`Order` has no query `total`; available queries: count, from, now, none"
     );
     order.process_message(json!(1)).unwrap();
     assert_eq!(order.status(), Status::Completed);

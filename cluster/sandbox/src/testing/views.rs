@@ -1,7 +1,4 @@
-//! What a test looks at: states, results, failures, what was sent, children, time.
-//!
-//! Before it: the record of the test, and the state of the shard. After it: assertions.
-//! Guarantees: looking changes nothing. Leaves to others: calls that wait (`calls`), sources (`sources`).
+//! Read-only accessors for assertions: states, results, failures, sent messages, children and time.
 
 use serde_json::Value;
 use transport::Address;
@@ -12,34 +9,34 @@ use super::{DeadLetter, Emitted, Failure, Logged, TestError, TestWorker, json};
 use crate::{End, Status};
 
 impl TestWorker {
-    /// The bodies of what the worker and its children sent to others, in order.
+    /// Returns the bodies of the messages that the worker and its children sent to others, in order.
     pub fn emitted_messages(&self) -> Vec<Value> {
         let bodies = self.record.emitted.iter();
         bodies.map(Emitted::json).collect()
     }
 
-    /// The same with who sent it, where to and when.
+    /// Returns those messages with sender, recipient and time.
     pub fn emitted(&self) -> &[Emitted] {
         &self.record.emitted
     }
 
-    /// The value of the open `withState` block named by `as`, or of the outermost one; as JSON.
+    /// Returns, as JSON, the value of the open `withState` block with the given `as` name, or of the outermost block.
     pub fn state(&self, name: Option<&str>) -> Option<Value> {
         self.state_data(name).map(|data| json::value_of(&data))
     }
 
-    /// The same as it is, where JSON does not say all: maps, sets, dates, `undefined`.
+    /// Like [`TestWorker::state`], but preserves maps, sets, dates and `undefined`.
     pub fn state_data(&self, name: Option<&str>) -> Option<Data> {
         let running = self.running.as_ref()?;
         running.state_of(&running.root, name)
     }
 
-    /// The same of a child.
+    /// Like [`TestWorker::state_data`], for a child.
     pub fn state_of(&self, child: &Address, name: Option<&str>) -> Option<Data> {
         self.running.as_ref()?.state_of(child, name)
     }
 
-    /// What a function of the option `query` says of the worker's state, or of a child's. It changes nothing.
+    /// Runs a function of the `query` option on the state of the worker or a child.
     pub fn query(
         &self,
         child: Option<&Address>,
@@ -63,7 +60,7 @@ impl TestWorker {
         said.map_err(|error| TestError::Query(Box::new(error)))
     }
 
-    /// By which labels the worker is found, or a child.
+    /// Returns the labels of the worker or a child.
     pub fn labels(&self, child: Option<&Address>) -> Result<Labels, TestError> {
         let Some(running) = &self.running else {
             return Ok(Labels::new());
@@ -75,18 +72,18 @@ impl TestWorker {
         }
     }
 
-    /// Whether it waits, completed, failed or was killed. While it rests after a failure, it waits.
+    /// Returns the worker's status. During the backoff after a failure, it is waiting.
     pub fn status(&self) -> Status {
         self.end().status
     }
 
-    /// What `complete` was given.
+    /// Returns the argument of `complete`.
     pub fn result(&self) -> Option<Value> {
         let result = self.end().result;
         (!matches!(result, Data::Undefined)).then(|| json::value_of(&result))
     }
 
-    /// Why the run failed, with its script stack.
+    /// Returns the error that ended the run, with its script stack.
     pub fn error(&self) -> Option<ScriptError> {
         self.end().error
     }
@@ -97,56 +94,56 @@ impl TestWorker {
         end.unwrap_or_default()
     }
 
-    /// How a child stands.
+    /// Returns the status and outcome of a child.
     pub fn end_of(&self, child: &Address) -> Option<End> {
         self.running.as_ref()?.end_of(child)
     }
 
-    /// The children that were spawned, also by children, in order.
+    /// Returns all descendants in spawn order.
     pub fn children(&self) -> &[Address] {
         &self.record.children
     }
 
-    /// Every failure of the worker and its children, also those after which it goes on: script errors,
-    /// `fail`, waits whose time is over.
+    /// Returns every failure of the worker and its children, including those it recovered from: script errors, `fail`
+    /// and timeouts.
     pub fn failures(&self) -> &[Failure] {
         &self.record.failures
     }
 
-    /// Messages that nobody took, or whose turn failed.
+    /// Returns the messages that could not be delivered or whose turn failed.
     pub fn dead_letters(&self) -> &[DeadLetter] {
         &self.record.dead_letters
     }
 
-    /// What `console.log` wrote.
+    /// Returns the output of `console.log`.
     pub fn log(&self) -> &[Logged] {
         &self.record.log
     }
 
-    /// Its address, once it has a key.
+    /// Returns the worker's address, once it has a key.
     pub fn address(&self) -> Option<&Address> {
         self.running.as_ref().map(|running| &running.root)
     }
 
-    /// The key of a message that a cluster would give to another instance: this one has its key from its first
-    /// message. None where the test has chosen the key, as a message may name an instance.
+    /// Returns the key of `message` if a cluster would route it to a different instance. Always `None` if the test
+    /// chose the key, because a message can address an instance directly.
     pub fn other_key(&self, message: &Data) -> Option<String> {
         let address = self.address().filter(|_| self.keyed_by_message)?;
         let key = self.program.key_of(&self.name, message, &self.limits);
         key.ok().filter(|key| address.key() != Some(key))
     }
 
-    /// The virtual time, in milliseconds from the start of the test.
+    /// Returns the virtual time in milliseconds from the start of the test.
     pub fn clock_ms(&self) -> u64 {
         self.clock_ms
     }
 
-    /// The program that it runs.
+    /// Returns the program.
     pub fn program(&self) -> &Program {
         &self.program
     }
 
-    /// When the next timer fires or a service is asked again, in virtual milliseconds from the start of the test.
+    /// Returns when the next timer or retry is due, in virtual milliseconds from the start of the test.
     pub fn next_due_ms(&self) -> Option<u64> {
         self.running.as_ref()?.sandbox.next_due_ms()
     }

@@ -1,18 +1,18 @@
-//! Reads Markdown pages of cases, and writes them back with other expectations.
+//! Parses Markdown pages of language cases.
 //!
-//! A case begins with a heading; a heading without a script is only a section. Fenced blocks are found by
-//! their three backticks at the beginning of a line; everything else is prose and stays as it is.
+//! A case starts with a heading; a heading without a script is only a section. A fenced block starts with three
+//! backticks at the start of a line. Everything else is prose.
 
 use std::collections::BTreeMap;
 
 /// A fenced block.
 #[derive(Clone, Debug)]
 pub(crate) struct Block {
-    /// The word behind the backticks.
+    /// The word after the backticks.
     pub(crate) language: String,
-    /// The path behind it, where the block is a file beside the script.
+    /// The path after the language, if the block is an additional file.
     pub(crate) path: Option<String>,
-    /// The text inside, each line ended.
+    /// The content, with a newline after every line.
     pub(crate) body: String,
 }
 
@@ -31,19 +31,18 @@ pub(crate) struct Case {
     pub(crate) title: String,
     /// The script.
     pub(crate) script: Option<Block>,
-    /// Files beside it, by their paths: their blocks have the path behind the language.
+    /// Additional files by path.
     pub(crate) files: BTreeMap<String, String>,
-    /// The rules of `docs/language.md` that it shows: its line `Rules: L1.2, L3.4`.
+    /// The rules of `docs/language.md` that it covers, from its line `Rules: L1.2, L3.4`.
     pub(crate) rules: Vec<String>,
     /// The lines of the message file.
     pub(crate) messages: String,
     run: String,
-    /// Expectations, with their place among the blocks of the page.
+    /// Expectation blocks with their indexes among the page's blocks.
     pub(crate) expectations: Vec<(usize, Block)>,
 }
 
 impl Document {
-    /// Reads a page.
     pub(crate) fn parse(text: &str) -> Document {
         let mut document = Document {
             blocks: Vec::new(),
@@ -114,7 +113,7 @@ impl Document {
 }
 
 impl Case {
-    /// The file name of the script, from the title: its first word that can be a name.
+    /// Returns the script's file name: the first alphanumeric word of the title.
     pub(crate) fn file_name(&self) -> String {
         let word = self
             .title
@@ -123,7 +122,7 @@ impl Case {
         word.unwrap_or("case").to_lowercase()
     }
 
-    /// The flags of the run: `--name value`, one a line.
+    /// Returns the flags of the run, written one per line as `--name value`.
     pub(crate) fn flags(&self) -> Vec<(String, String)> {
         let split = |line: &str| {
             let (flag, value) = line.trim().split_once(' ').unwrap_or((line.trim(), ""));
@@ -137,7 +136,6 @@ impl Case {
     }
 }
 
-/// The blocks that say what is expected.
 fn is_expectation(block: &Block) -> bool {
     matches!(
         block.language.as_str(),

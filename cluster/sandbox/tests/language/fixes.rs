@@ -1,5 +1,5 @@
-//! Applies the fixes of diagnostics to every script of the manual: the result compiles where the script did, does the
-//! same where it ran, and a script with errors gets no syntax errors from them.
+//! Applies the suggested fixes to every language case. A script that compiled must still compile and behave the same,
+//! and a fix must not introduce a syntax error.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -23,7 +23,7 @@ fn compiled(entry: &str, files: &Texts) -> (Option<Program>, Sources, Vec<Diagno
     }
 }
 
-/// The files after all fixes.
+/// Applies fixes until none remain.
 fn fixed(entry: &str, files: &Texts) -> Texts {
     let mut files = files.clone();
     for _ in 0..PASSES_MAX {
@@ -38,10 +38,10 @@ fn fixed(entry: &str, files: &Texts) -> Texts {
                 .map(|changed| (changed.path, changed.text)),
         );
     }
-    panic!("the fixes of {entry} never end:\n{}", files[entry]);
+    panic!("the fixes of {entry} do not converge:\n{}", files[entry]);
 }
 
-/// What a run prints, without the places in stacks.
+/// Returns the output of a run, or `None` if it cannot run or ends with a stack trace, whose positions fixes change.
 fn output(case: &Case, program: &Program) -> Option<String> {
     let mut options = RunOptions::default();
     for (flag, value) in case.flags() {
@@ -93,11 +93,11 @@ fn fixes_keep_what_scripts_do() {
             let left = left.iter().find(is_shorthand);
             assert!(
                 left.is_none(),
-                "{title}: a shorthand is left\n{}",
+                "{title}: a shorthand remains\n{}",
                 after[&entry]
             );
             let Some(before) = before else { continue };
-            let program = program.unwrap_or_else(|| panic!("{title} compiles no more"));
+            let program = program.unwrap_or_else(|| panic!("{title} no longer compiles"));
             let outputs = (output(case, &before), output(case, &program));
             if let (Some(before), Some(now)) = outputs {
                 ran += 1;

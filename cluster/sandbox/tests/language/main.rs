@@ -1,6 +1,6 @@
-//! The manual: its pages run as `troupe run` runs them, fixes keep what scripts do, each rule is shown, and workers and
-//! programs survive being stored. The crates' public interfaces come before it.
-//! One binary, since each would be linked with the whole machine again.
+//! Tests the language cases in `tests/lang`: their output, suggested fixes, rule coverage and serialization.
+//!
+//! They share one binary to avoid linking the VM several times.
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
 mod cases;

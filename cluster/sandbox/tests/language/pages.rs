@@ -1,10 +1,11 @@
-//! Runs the language cases: Markdown files under `tests/lang`, each a page of the manual.
+//! Runs the language cases in the Markdown files under `tests/lang`.
 //!
-//! A case is a heading with a `js` (or `ts`) block and what it gives: `output` (the lines of `troupe run`;
-//! lines that begin with `#` are what goes to the error stream), `error` (diagnostics), `lints`, `ops`. A `js` block
-//! with a path behind the language is a file beside the script. A `messages` block holds the input, a `run` block flags of the run. A line
-//! `Rules: L1.2` names the rules of `docs/language.md` that a case shows. `TROUPE_UPDATE_CASES=1` rewrites what is
-//! expected; `TROUPE_CASES=03` runs only the pages whose names begin so.
+//! A case is a heading with a `js` or `ts` block and its expectations: `output` (the lines of `troupe run`, with
+//! standard error prefixed by `#`), `error` (diagnostics), `lints` or `ops`. A `js` block with a path after the
+//! language is an additional file. A `messages` block holds the input and a `run` block the flags. A line `Rules: L1.2`
+//! names the rules of `docs/language.md` that the case covers.
+//!
+//! `TROUPE_UPDATE_CASES=1` rewrites the expectations. `TROUPE_CASES=03` runs only the pages with that name prefix.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -24,7 +25,7 @@ fn folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/lang")
 }
 
-/// The pages in order.
+/// Returns the pages, sorted by name.
 pub(crate) fn pages() -> Vec<PathBuf> {
     let entries = std::fs::read_dir(folder()).unwrap();
     let mut paths: Vec<PathBuf> = entries.map(|entry| entry.unwrap().path()).collect();
@@ -34,7 +35,6 @@ pub(crate) fn pages() -> Vec<PathBuf> {
     paths
 }
 
-/// The name of a page.
 pub(crate) fn name_of(page: &Path) -> String {
     page.file_name().unwrap().to_string_lossy().into_owned()
 }
@@ -77,7 +77,7 @@ fn every_page_of_the_manual_holds() {
     );
 }
 
-/// The blocks of `docs/scripts.md` that begin with `export` are a module, and the others stand at its `…`.
+/// The blocks of `docs/scripts.md` that start with `export` form a module. The other blocks replace its `…`.
 #[test]
 fn the_examples_of_the_commands_compile() {
     let page = std::fs::read_to_string(folder().join("../../docs/scripts.md")).unwrap();
@@ -93,28 +93,34 @@ fn the_examples_of_the_commands_compile() {
     }
 }
 
-/// Codes that no case of one script can show, each for a reason.
+/// Error codes that no language case can produce, with the reason.
 const WITHOUT_CASE: &[(&str, &str)] = &[
     (
         "E0108",
         "a statement that only the parser's other modes allow",
     ),
-    ("E0110", "a mistake of the compiler itself"),
-    ("E0124", "a file that is no text cannot stand in a page"),
-    (
-        "E0208",
-        "names that a later version brings: others each time",
-    ),
-    ("E0311", "a shard gives each message to an instance"),
-    ("E0312", "a shard gives an ended run nothing"),
-    ("E0313", "only a host can forget to start a run"),
-    ("E0314", "a shard keeps messages back"),
+    ("E0110", "an internal compiler error"),
+    ("E0124", "a page cannot contain a binary file"),
+    ("E0208", "the reserved names change with each version"),
+    ("E0311", "a shard routes each message to an instance"),
+    ("E0312", "a shard never delivers to an ended run"),
+    ("E0313", "only a host can fail to start a run"),
+    ("E0314", "a shard queues such messages"),
     ("E0315", "only a stored worker can be damaged"),
-    ("E0319", "a case does not say what an instance is found by"),
-    ("E0330", "no service answers a case"),
-    ("E0407", "a page of megabytes: the test of limits has them"),
-    ("E0420", "hundreds of files: the test of modules has them"),
-    ("E0421", "megabytes of files: the test of modules has them"),
+    ("E0319", "cases do not print labels"),
+    ("E0330", "cases have no services"),
+    (
+        "E0407",
+        "needs megabytes of source; covered by the limit tests",
+    ),
+    (
+        "E0420",
+        "needs hundreds of files; covered by the module tests",
+    ),
+    (
+        "E0421",
+        "needs megabytes of files; covered by the module tests",
+    ),
 ];
 
 #[test]
@@ -130,13 +136,13 @@ fn every_code_of_an_error_has_a_case() {
             .any(|(without, _)| *without == code.code);
         assert!(
             shown != excused,
-            "{}: shown {shown}, without case {excused}",
+            "{}: has a case: {shown}, listed in WITHOUT_CASE: {excused}",
             code.code
         );
     }
 }
 
-/// The page with the blocks as they are now.
+/// Returns the page with its blocks replaced by those of `document`.
 fn with_blocks(document: &Document, original: &str) -> String {
     let mut out = String::new();
     let mut blocks = document.blocks.iter();
@@ -157,7 +163,7 @@ fn with_blocks(document: &Document, original: &str) -> String {
     out
 }
 
-/// What each expectation of a case should say.
+/// Returns the actual text for each expectation of a case.
 fn run_case(case: &Case) -> Vec<(usize, String)> {
     let Some(script) = &case.script else {
         return Vec::new();
@@ -182,7 +188,7 @@ fn run_case(case: &Case) -> Vec<(usize, String)> {
     actual
 }
 
-/// The part of a disassembly that is about commands: how functions are compiled is not for the manual.
+/// Returns the command part of a disassembly. Function bytecode is an implementation detail.
 fn control_level(text: &str) -> String {
     let lines = text
         .lines()
@@ -194,7 +200,7 @@ fn diagnostics_text(diagnostics: &[Diagnostic], sources: &Sources) -> String {
     let mut text = String::new();
     for diagnostic in diagnostics {
         let (source, position) = sources.locate(diagnostic.span.start).unwrap();
-        // The name of the script itself is the same in all of its diagnostics.
+        // Omit the file name of the main script.
         let (_, base) = sources.file(0).unwrap();
         let is_entry = sources.around(diagnostic.span.start).unwrap().1 == base;
         let file = if is_entry {

@@ -1,7 +1,7 @@
-//! The rules of `docs/language.md`, and what shows that they hold.
+//! Checks that every rule of `docs/language.md` is covered by a case or a test.
 //!
-//! A rule is defined where its number stands in bold, in the section of that number. A case shows the rules of its line
-//! `Rules:`; the table of the last section names a test for what one script cannot show.
+//! A rule is defined by its number in bold, in the section with that number. A case covers the rules in its `Rules:`
+//! line. The table in the last section names tests for the rules that a single script cannot cover.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -9,14 +9,14 @@ use std::path::Path;
 use crate::cases::Document;
 use crate::pages::{name_of, pages};
 
-/// A test that shows a rule: the rule, the file, the function.
+/// A test that covers a rule: rule, file and function.
 type Shown = (String, String, String);
 
 fn root() -> &'static Path {
     Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."))
 }
 
-/// The rules that a manual defines, in order.
+/// Returns the rules that the manual defines, in order.
 fn defined(manual: &str) -> Vec<String> {
     let mut rules = Vec::new();
     let mut section = String::new();
@@ -30,14 +30,14 @@ fn defined(manual: &str) -> Vec<String> {
                 continue;
             };
             assert!(number.parse::<u32>().is_ok(), "{part} has no number");
-            assert_eq!(of, section, "{part} stands in section {section}");
+            assert_eq!(of, section, "{part} is in section {section}");
             rules.push(part.to_owned());
         }
     }
     rules
 }
 
-/// The rows of the table of tests: rule, file, function.
+/// Parses the table of tests.
 fn tests(manual: &str) -> Vec<Shown> {
     let rows = manual.lines().filter(|line| line.starts_with("| L"));
     rows.map(|row| {
@@ -46,14 +46,14 @@ fn tests(manual: &str) -> Vec<Shown> {
             .map(|cell| cell.trim().trim_matches('`'))
             .collect();
         let [_, rule, file, function, _] = cells[..] else {
-            panic!("a row of another form: {row}");
+            panic!("malformed table row: {row}");
         };
         (rule.to_owned(), file.to_owned(), function.to_owned())
     })
     .collect()
 }
 
-/// What is wrong with a manual, its cases and its tests.
+/// Returns the inconsistencies between the manual, its cases and its tests.
 fn wrong(
     manual: &str,
     shown: &BTreeMap<String, String>,
@@ -64,14 +64,14 @@ fn wrong(
     let tests = tests(manual);
     let mut wrong = Vec::new();
     if known.len() != rules.len() {
-        wrong.push("a number stands for two rules".to_owned());
+        wrong.push("two rules have the same number".to_owned());
     }
     for (rule, case) in shown.iter().filter(|(rule, _)| !known.contains(rule)) {
-        wrong.push(format!("{case} shows {rule}, which there is not"));
+        wrong.push(format!("{case} covers {rule}, which is not defined"));
     }
     for test in &tests {
         if !known.contains(&test.0) {
-            wrong.push(format!("{} has a test and is no rule", test.0));
+            wrong.push(format!("{} has a test but is not defined", test.0));
         }
         if !has(test) {
             wrong.push(format!("{}: {} has no test `{}`", test.0, test.1, test.2));
@@ -85,7 +85,7 @@ fn wrong(
     wrong
 }
 
-/// Each rule with a case that shows it.
+/// Maps each rule to a case that covers it.
 fn shown_by_cases() -> BTreeMap<String, String> {
     let mut shown = BTreeMap::new();
     for page in pages() {
@@ -99,13 +99,13 @@ fn shown_by_cases() -> BTreeMap<String, String> {
         assert_eq!(
             lines,
             cases.clone().count(),
-            "{}: one line `Rules: …` for a case",
+            "{}: each `Rules: …` line must belong to its own case",
             name_of(&page)
         );
         for case in cases {
             assert!(
                 !case.expectations.is_empty(),
-                "{}: nothing is expected",
+                "{}: the case has no expectation",
                 case.title
             );
             for rule in &case.rules {
@@ -138,8 +138,8 @@ fn rules_without_a_case_and_cases_without_a_rule_are_found() {
     assert_eq!(
         found,
         [
-            "case shows L2.5, which there is not",
-            "L1.9 has a test and is no rule",
+            "case covers L2.5, which is not defined",
+            "L1.9 has a test but is not defined",
             "L1.9: a.rs has no test `g`",
             "L1.3 has no case and no test",
         ]

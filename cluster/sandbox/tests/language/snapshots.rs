@@ -1,7 +1,7 @@
-//! Workers and programs as bytes: storing between any two turns changes nothing, and no bytes panic.
+//! Tests serialized workers and programs: a round trip between turns changes nothing, and corrupt bytes never panic.
 //!
-//! The scripts are those of the language cases. Random choices come from `TROUPE_SEED` (0 unless set),
-//! which a failure prints.
+//! The scripts come from the language cases. `TROUPE_SEED` (default 0) seeds the random choices and is printed on
+//! failure.
 
 use std::path::{Path, PathBuf};
 
@@ -13,7 +13,7 @@ use vm::{
 
 use crate::cases::Document;
 
-/// A script of the manual that compiles, with its messages.
+/// A language case that compiles, with its messages.
 struct Example {
     title: String,
     program: Program,
@@ -127,7 +127,7 @@ fn message(random: &mut Random, known: &[Data]) -> Data {
         .unwrap_or_else(|| Data::from_json(made[choice - known.len()], &Limits::default()).unwrap())
 }
 
-/// Something that a source could tell.
+/// Returns a random source update.
 fn told(random: &mut Random, watch: CallId) -> Input {
     let known = [
         r#"{"value":3}"#,
@@ -146,7 +146,7 @@ fn told(random: &mut Random, watch: CallId) -> Input {
     }
 }
 
-/// The next input that a host could give: a due timer, else a message.
+/// Returns a random input that the worker could receive next.
 fn next_input(random: &mut Random, worker: &Worker, known: &[Data]) -> Input {
     let watches: Vec<CallId> = worker.watches().collect();
     if let Some(watch) = watches.get(random.below(watches.len() * 2)) {
@@ -277,7 +277,7 @@ fn a_worker_does_not_grow_with_its_age() {
         assert_eq!(done.outcome, Outcome::Waiting);
         sizes.push(worker.encode(&program).len());
     }
-    // Numbers of steps and timers have more digits in time; nothing else grows.
+    // Only the step and timer numbers get longer over time.
     let (young, old) = (sizes[9], sizes[999]);
     assert!(old <= young + 32, "{young} bytes, and {old} later");
 }
@@ -370,7 +370,7 @@ fn damaged_workers_are_refused_or_run() {
         let bytes = worker.encode(&example.program);
         for _ in 0..100 {
             let mut damaged = bytes.clone();
-            // Damage behind the program's hash, which would refuse everything.
+            // Leave the program hash intact; otherwise every input would be rejected.
             let mut rest = damaged.split_off(33.min(damaged.len()));
             damage(&mut random, &mut rest);
             damaged.extend(rest);
@@ -383,7 +383,7 @@ fn damaged_workers_are_refused_or_run() {
             }
         }
     }
-    assert!(refused > 500, "only {refused} were refused");
+    assert!(refused > 500, "only {refused} were rejected");
 }
 
 #[test]
@@ -402,7 +402,7 @@ fn damaged_programs_are_refused_or_run() {
             }
         }
     }
-    assert!(refused > 500, "only {refused} were refused");
+    assert!(refused > 500, "only {refused} were rejected");
 }
 
 fn run_everything(random: &mut Random, program: &Program, messages: &[Data], limits: &Limits) {
@@ -425,7 +425,7 @@ fn run_everything(random: &mut Random, program: &Program, messages: &[Data], lim
             let mut timers: Vec<u64> = timers.collect();
             let count = timers.len();
             timers.dedup();
-            assert_eq!(timers.len(), count, "every timer has a number of its own");
+            assert_eq!(timers.len(), count, "timer numbers are unique");
             input = next_input(random, &worker, messages);
         }
         let _ = program.key_of(name, &Data::Null, limits);
