@@ -1,7 +1,7 @@
-//! Whom a message is for: a worker, an instance of it, or a service, within a namespace.
-//! Before it: scripts, paths of HTTP, subjects. After it: the shard's hash, the envelope.
-//! Guarantees: an address that exists is valid and within its limits, also after decoding.
-//! Leaves to others: whether a bare name is a worker or a service (the shard of that name).
+//! Addresses of workers, instances and services within a namespace.
+//!
+//! Every `Address` is valid and within its limits, including after decoding. The home shard of a bare name decides
+//! whether it is a worker or a service.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
@@ -13,49 +13,49 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use crate::limits::{KEY_BYTES_MAX, NAME_BYTES_MAX, NAMESPACE_BYTES_MAX};
 
-/// The namespace of what names none.
+/// The namespace used if none is specified.
 pub const DEFAULT_NAMESPACE: &str = "default";
 
-/// Namespaces that subjects need for themselves.
+/// Names that would collide with internal subjects.
 const RESERVED_NAMESPACES: [&str; 3] = ["hello", "node", "shard"];
 
-/// Why an address was refused.
+/// An invalid address, namespace or cluster name. Its text can be stored in history, so it is replicated state.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AddressError {
-    /// A part that must not be empty is.
+    /// A required part is empty.
     #[error("{part} must not be empty")]
     Empty {
-        /// Which part.
+        /// The invalid part.
         part: &'static str,
     },
     /// A part is longer than allowed.
     #[error("{part} has {bytes} bytes, at most {max} are allowed")]
     TooLong {
-        /// Which part.
+        /// The invalid part.
         part: &'static str,
-        /// Bytes that it has.
+        /// Its length in bytes.
         bytes: usize,
-        /// Bytes that it may have.
+        /// The maximum length.
         max: usize,
     },
-    /// A character that this part may not hold.
+    /// A part contains a forbidden character.
     #[error("{part} must not hold {found:?}")]
     Character {
-        /// Which part.
+        /// The invalid part.
         part: &'static str,
         /// The character found.
         found: char,
     },
-    /// A namespace that the bus's own subjects use.
+    /// The namespace is reserved for internal subjects.
     #[error("the namespace {name:?} is reserved; choose another name")]
     Reserved {
-        /// The name asked for.
+        /// The requested name.
         name: String,
     },
 }
 
 impl AddressError {
-    /// The stable code, with a page under `docs/errors`.
+    /// Returns the stable error code, documented under `docs/errors`.
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self {
@@ -67,9 +67,8 @@ impl AddressError {
     }
 }
 
-/// A namespace: separate names, quotas and rights in one cluster.
-// None is the default one: nearly all addresses are in it, and a name that all of them share would be counted
-// by all threads at once.
+/// A namespace, which separates names, quotas and permissions within a cluster.
+// `None` is the default namespace. Nearly all addresses are in it, and all threads would contend on a shared `Arc`.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub struct Namespace(Option<Arc<str>>);
 
@@ -77,12 +76,12 @@ pub struct Namespace(Option<Arc<str>>);
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Address {
     namespace: Namespace,
-    /// The name, and behind a slash the key where there is one.
+    /// `NAME` or `NAME/KEY`.
     text: Arc<str>,
     name_bytes: u8,
 }
 
-/// An address as it is stored, before it is checked.
+/// A deserialized address before validation.
 #[derive(Deserialize)]
 struct Parts<'a> {
     namespace: Namespace,
@@ -92,11 +91,11 @@ struct Parts<'a> {
     key: Option<Cow<'a, str>>,
 }
 
-/// Bytes of the longest text of an address.
+/// Maximum length of `NAME/KEY`.
 const TEXT_BYTES_MAX: usize = NAME_BYTES_MAX + 1 + KEY_BYTES_MAX;
 
 impl Namespace {
-    /// A namespace of that name: 1 to 64 bytes, no `/`, no control characters, not reserved.
+    /// Creates a namespace. The name has 1 to 64 bytes without `/` or control characters, and is not reserved.
     pub fn new(name: &str) -> Result<Self, AddressError> {
         if name == DEFAULT_NAMESPACE {
             return Ok(Self::default());
@@ -110,7 +109,7 @@ impl Namespace {
         Ok(Self(Some(name.into())))
     }
 
-    /// Its name.
+    /// Returns the name.
     #[must_use]
     pub fn as_str(&self) -> &str {
         self.0.as_deref().unwrap_or(DEFAULT_NAMESPACE)
@@ -118,9 +117,9 @@ impl Namespace {
 }
 
 impl Address {
-    /// The address of an instance, or of the bare name where there is no key.
+    /// Creates the address of an instance, or of a bare name if there is no key.
     ///
-    /// A name has 1 to 128 bytes without `/` and control characters; a key has 1 to 512 bytes.
+    /// A name has 1 to 128 bytes without `/` or control characters. A key has 1 to 512 bytes.
     pub fn new(
         namespace: Namespace,
         name: impl AsRef<str>,
@@ -143,12 +142,12 @@ impl Address {
         })
     }
 
-    /// The address of a bare name.
+    /// Creates the address of a bare name.
     pub fn bare(namespace: Namespace, name: impl AsRef<str>) -> Result<Self, AddressError> {
         Self::new(namespace, name, None::<&str>)
     }
 
-    /// The address of an instance.
+    /// Creates the address of an instance.
     pub fn instance(
         namespace: Namespace,
         name: impl AsRef<str>,
@@ -157,7 +156,7 @@ impl Address {
         Self::new(namespace, name, Some(key))
     }
 
-    /// Reads `NAME` or `NAME/KEY`. A key may hold further slashes.
+    /// Parses `NAME` or `NAME/KEY`. The key may contain further slashes.
     pub fn parse(namespace: Namespace, text: &str) -> Result<Self, AddressError> {
         match text.split_once('/') {
             Some((name, key)) => Self::instance(namespace, name, key),
@@ -165,25 +164,25 @@ impl Address {
         }
     }
 
-    /// The namespace that it is in.
+    /// Returns the namespace.
     #[must_use]
     pub fn namespace(&self) -> &Namespace {
         &self.namespace
     }
 
-    /// The worker's or service's name.
+    /// Returns the name of the worker or service.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.text[..usize::from(self.name_bytes)]
     }
 
-    /// The instance's key; none for a bare name.
+    /// Returns the instance key, or `None` for a bare name.
     #[must_use]
     pub fn key(&self) -> Option<&str> {
         self.text.get(usize::from(self.name_bytes) + 1..)
     }
 
-    /// The bare name of this address.
+    /// Returns the address without its key.
     #[must_use]
     pub fn without_key(&self) -> Self {
         let text = match self.key() {
@@ -197,13 +196,13 @@ impl Address {
         }
     }
 
-    /// The instance of this name with that key.
+    /// Returns the address of this worker's instance with the given key.
     pub fn with_key(&self, key: impl AsRef<str>) -> Result<Self, AddressError> {
         Self::new(self.namespace.clone(), self.name(), Some(key))
     }
 }
 
-/// A name and a key of at most so many bytes as they may have, with a slash between, in one allocation.
+/// Joins a validated name and key with a slash, in one allocation.
 fn joined(name: &str, key: &str) -> Arc<str> {
     let mut bytes = [0; TEXT_BYTES_MAX];
     let length = name.len() + 1 + key.len();
@@ -211,7 +210,7 @@ fn joined(name: &str, key: &str) -> Arc<str> {
     bytes[name.len()] = b'/';
     bytes[name.len() + 1..length].copy_from_slice(key.as_bytes());
     let text = std::str::from_utf8(&bytes[..length]);
-    text.expect("a text, a slash and a text are a text").into()
+    text.expect("joined strings are valid UTF-8").into()
 }
 
 impl Ord for Namespace {
@@ -293,7 +292,7 @@ impl fmt::Debug for Namespace {
 
 impl Serialize for Namespace {
     fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
-        // Nearly every address of a record is in the default one, which takes one byte there.
+        // Nearly every stored address is in the default namespace, which this encodes in one byte.
         match (&self.0, out.is_human_readable()) {
             (None, false) => out.serialize_str(""),
             _ => out.serialize_str(self.as_str()),

@@ -1,8 +1,8 @@
-//! The port to the bus: publish, request, subscribe.
-//! Before it: a leader's pump, raft's network, a door. After it: an adapter, then the other node.
-//! Guarantees (checked by `conformance`): one publisher's messages reach one subscription in
-//! order; a request ends within its deadline; what is dropped is counted.
-//! Leaves to others: delivery. A bus is at most once; channels number, acknowledge and resend.
+//! The `Bus` port: publish, request and subscribe.
+//!
+//! One publisher's messages reach a subscription in order, a request ends within its deadline, and drops are counted;
+//! `conformance` checks this. Delivery is at most once. Channels between shards add numbering, acknowledgements and
+//! resends.
 
 use std::time::Duration;
 
@@ -10,44 +10,45 @@ use bytes::Bytes;
 use futures_core::future::BoxFuture;
 use futures_core::stream::BoxStream;
 
-use crate::headers::{Headers, NOBODY_LISTENS};
+use crate::headers::Headers;
 use crate::ids::NodeId;
 use crate::limits::SUBSCRIPTION_CAPACITY;
+pub use crate::message::BusMessage;
 use crate::subject::{Pattern, Subject};
 use crate::subscription::Subscription;
 
-/// What the calls of a bus return.
+/// The future that bus operations return.
 pub type BusFuture<'a, T> = BoxFuture<'a, Result<T, BusError>>;
 
-/// Why a call of the bus failed.
+/// An error of a bus operation. Scripts can see its text in the errors of service calls.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BusError {
-    /// Nobody listens to the subject. The request was not handled by anyone.
+    /// The subject has no subscriber. The request was not processed.
     #[error("nobody listens to {subject}")]
     NoResponders {
         /// The subject of the request.
         subject: Subject,
     },
-    /// No answer in time. Whether the request was handled is not known.
+    /// No reply arrived in time. The request may or may not have been processed.
     #[error("no answer from {subject} within {} ms", deadline.as_millis())]
     Deadline {
         /// The subject of the request.
         subject: Subject,
-        /// How long it was waited for.
+        /// The timeout.
         deadline: Duration,
     },
-    /// There is no connection; it is being restored. Whether a request was handled is not known.
+    /// The connection is lost and being restored. A request may or may not have been processed.
     #[error("there is no connection to the bus")]
     Disconnected,
-    /// The message is larger than the bus takes; nothing was sent.
+    /// The message exceeds the size limit. Nothing was sent.
     #[error("the message has {bytes} bytes, the bus takes at most {max}")]
     TooLarge {
-        /// Bytes of payload and headers.
+        /// Size of payload and headers in bytes.
         bytes: usize,
-        /// Bytes that the bus takes.
+        /// The limit in bytes.
         max: usize,
     },
-    /// The message to answer asked for no answer.
+    /// The message to reply to has no reply subject.
     #[error("the message on {subject} asks for no answer")]
     NoReply {
         /// The subject of that message.
@@ -56,16 +57,16 @@ pub enum BusError {
     /// The bus was closed by this node.
     #[error("the bus is closed")]
     Closed,
-    /// The server or the settings of the connection refuse.
+    /// The server rejected the operation, or the connection settings are invalid.
     #[error("{reason}")]
     Refused {
-        /// What was said.
+        /// The reason.
         reason: String,
     },
 }
 
 impl BusError {
-    /// The stable code, with a page under `docs/errors`.
+    /// Returns the stable error code, documented under `docs/errors`.
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self {
@@ -79,43 +80,30 @@ impl BusError {
         }
     }
 
-    /// Whether the message certainly reached nobody, so that sending it again repeats nothing.
+    /// Returns whether the message was certainly not delivered, so that a retry cannot duplicate it.
     #[must_use]
     pub const fn is_unsent(&self) -> bool {
         !matches!(self, Self::Deadline { .. } | Self::Disconnected)
     }
 }
 
-/// Whether messages can pass.
+/// The connection state of a bus.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BusState {
-    /// They can.
+    /// Messages can be sent and received.
     Connected,
-    /// They cannot now; the bus tries to reconnect.
+    /// The connection is lost, and the bus is reconnecting.
     Disconnected,
-    /// They never will again.
+    /// The bus is closed permanently.
     Closed,
 }
 
-/// A message as it arrives.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct BusMessage {
-    /// Where it was published.
-    pub subject: Subject,
-    /// Where an answer is awaited; none where none is.
-    pub reply: Option<Subject>,
-    /// Its headers.
-    pub headers: Headers,
-    /// Its body.
-    pub payload: Bytes,
-}
-
-/// How to subscribe.
+/// Options of a subscription.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SubscribeOptions {
-    /// Subscriptions of one group share the messages: each message goes to one of them.
+    /// The queue group. Each message goes to only one subscription of a group.
     pub queue_group: Option<String>,
-    /// Messages that may wait to be taken; what arrives beyond them is dropped and counted.
+    /// Maximum number of queued messages. Further messages are dropped and counted.
     pub capacity: usize,
 }
 
@@ -129,14 +117,14 @@ impl Default for SubscribeOptions {
 }
 
 impl SubscribeOptions {
-    /// Shares the messages with the other subscriptions of that group.
+    /// Joins a queue group.
     #[must_use]
     pub fn queue_group(mut self, group: impl Into<String>) -> Self {
         self.queue_group = Some(group.into());
         self
     }
 
-    /// Lets that many messages wait to be taken; at least one.
+    /// Sets the queue capacity, which is at least 1.
     #[must_use]
     pub fn capacity(mut self, messages: usize) -> Self {
         self.capacity = messages.max(1);
@@ -144,56 +132,31 @@ impl SubscribeOptions {
     }
 }
 
-impl BusMessage {
-    /// What `reply` is told of a message with that reply which nobody takes.
-    #[must_use]
-    pub fn nobody_listens(reply: Subject) -> Self {
-        let mut headers = Headers::new();
-        headers
-            .set(NOBODY_LISTENS, "true")
-            .expect("a header of ours is valid");
-        Self {
-            subject: reply,
-            reply: None,
-            headers,
-            payload: Bytes::new(),
-        }
-    }
-
-    /// Whether it is the word of a bus that nobody listens.
-    #[must_use]
-    pub fn is_nobody_listens(&self) -> bool {
-        self.headers.get(NOBODY_LISTENS).is_some()
-    }
-}
-
-/// Who listens to a subject.
+/// The subscribers of a subject.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Listeners {
-    /// Subscriptions that get every message.
+    /// The number of subscriptions outside queue groups.
     pub alone: usize,
-    /// Queue groups, of which one member gets a message.
+    /// The names of the queue groups.
     pub groups: Vec<String>,
 }
 
 impl Listeners {
-    /// Whether nobody listens.
+    /// Returns whether there are no subscribers.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.alone == 0 && self.groups.is_empty()
     }
 }
 
-/// A node's end of the bus.
+/// A node's connection to the bus.
 pub trait Bus: Send + Sync + 'static {
-    /// Sends a message to whoever listens. Success means handed over, not received: a message
-    /// that nobody listens to, or that is under way when the connection breaks, is lost. While
-    /// the bus is known to be disconnected, it fails with `Disconnected`.
+    /// Sends a message to all subscribers. Success means queued, not received: the message is lost if there is no
+    /// subscriber or the connection breaks. Fails with `Disconnected` while the bus is known to be disconnected.
     fn publish(&self, subject: Subject, headers: Headers, payload: Bytes) -> BusFuture<'_, ()>;
 
-    /// Sends a message whose answers go to `reply`, where somebody listens on behalf of the sender. As `publish`; but
-    /// where nobody listens to `subject`, `reply` gets a message with the header
-    /// [`NOBODY_LISTENS`](crate::headers::NOBODY_LISTENS).
+    /// Like `publish`, but with a reply subject. If `subject` has no subscriber, `reply` receives a message with the
+    /// header [`NO_RESPONDERS`](crate::headers::NO_RESPONDERS).
     fn publish_with_reply(
         &self,
         subject: Subject,
@@ -202,8 +165,8 @@ pub trait Bus: Send + Sync + 'static {
         payload: Bytes,
     ) -> BusFuture<'_, ()>;
 
-    /// Sends a message and waits for the first answer, at most `deadline`. Fails with
-    /// `Disconnected` at once where the connection is lost, before or meanwhile.
+    /// Sends a request and waits up to `deadline` for the first reply. Fails immediately with `Disconnected` if the
+    /// connection is or gets lost.
     fn request(
         &self,
         subject: Subject,
@@ -212,13 +175,12 @@ pub trait Bus: Send + Sync + 'static {
         deadline: Duration,
     ) -> BusFuture<'_, BusMessage>;
 
-    /// Listens. When this returns, messages that anyone publishes from then on arrive.
-    /// After a lost connection the bus restores the subscription. For a moment, others may then
-    /// be connected again before this one listens, and get `NoResponders`.
+    /// Subscribes to a pattern. All messages published after this returns are received. The subscription is restored
+    /// after a reconnect, but clients that reconnect sooner may briefly get `NoResponders`.
     fn subscribe(&self, pattern: Pattern, options: SubscribeOptions)
     -> BusFuture<'_, Subscription>;
 
-    /// Answers a message that asked for an answer.
+    /// Replies to a request.
     fn respond(&self, to: &BusMessage, headers: Headers, payload: Bytes) -> BusFuture<'_, ()> {
         match &to.reply {
             Some(reply) => self.publish(reply.clone(), headers, payload),
@@ -231,33 +193,34 @@ pub trait Bus: Send + Sync + 'static {
         }
     }
 
-    /// Who listens to a subject. They are not asked and receive nothing. None where this bus cannot tell.
+    /// Returns the subscribers of a subject without sending them anything, or `None` if this bus cannot determine them.
     fn listeners(&self, subject: Subject) -> BusFuture<'_, Option<Listeners>> {
         drop(subject);
         Box::pin(std::future::ready(Ok(None)))
     }
 
-    /// Whether messages can pass now.
+    /// Returns the current connection state.
     fn state(&self) -> BusState;
 
-    /// Whether messages can pass to that node now, as far as is known here.
+    /// Returns whether the node is currently believed to be reachable.
     fn reaches(&self, _node: NodeId) -> bool {
         self.state() == BusState::Connected
     }
 
-    /// The patterns whose subscriptions the server refuses at the moment. The bus retries them until it accepts them.
+    /// Returns the patterns whose subscriptions the server currently rejects. The bus retries them until they are
+    /// accepted.
     fn refused_patterns(&self) -> Vec<String> {
         Vec::new()
     }
 
-    /// The state now, and then every change. Changes that follow each other quickly may be
-    /// reported as one; the last is never left out.
+    /// Returns a stream of the current state and all later changes. Rapid changes may be coalesced, but the last one is
+    /// always reported.
     fn watch_state(&self) -> BoxStream<'static, BusState>;
 
-    /// Bytes that one message may have, its headers included (see `Headers::wire_bytes`).
+    /// Returns the maximum size of a message in bytes, including its headers (see `Headers::wire_bytes`).
     fn max_payload(&self) -> usize;
 
-    /// Ends all subscriptions of this end; later calls fail with `Closed`. Messages that were
-    /// published before are still sent, where there is a connection.
+    /// Ends all subscriptions. Later calls fail with `Closed`. Messages already published are still sent if the bus is
+    /// connected.
     fn close(&self) -> BusFuture<'_, ()>;
 }

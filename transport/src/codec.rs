@@ -1,8 +1,7 @@
-//! Bytes of what travels: one version byte, then postcard.
-//! Before it: an envelope or a private message between nodes. After it: the payload on the bus.
-//! Guarantees: encoding and decoding are bounded; decoding is total: it refuses an unknown
-//! version, bytes left over and bytes too many with an error of its own, and never panics.
-//! Leaves to others: the shape of the types, which changes only together with `VERSION`.
+//! The binary encoding of messages between nodes: one version byte, then postcard.
+//!
+//! Encoding and decoding are size-limited. Decoding never panics, and rejects unknown versions, oversized input and
+//! trailing bytes. Any change to an encoded type requires a new `VERSION`.
 
 use bytes::Bytes;
 use serde::Serialize;
@@ -11,63 +10,63 @@ use serde::de::DeserializeOwned;
 /// First byte of everything encoded here.
 pub const VERSION: u8 = 5;
 
-/// Most of what is encoded here fits, and is put together without memory from the allocator.
+/// Size of the stack buffer, which holds most encoded values.
 const USUAL_BYTES: usize = 512;
 
-/// Why something was not encoded.
+/// An encoding error.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EncodeError {
-    /// It is larger than may be sent.
+    /// The encoded value exceeds the size limit.
     #[error("the message takes {bytes} bytes, at most {max} may travel; send less, or a reference")]
     TooLarge {
-        /// Bytes that it takes.
+        /// Its size in bytes.
         bytes: usize,
-        /// Bytes that are allowed.
+        /// The limit in bytes.
         max: usize,
     },
-    /// A value that this encoding cannot write, such as a sequence of unknown length.
+    /// postcard cannot encode the value, such as a sequence of unknown length.
     #[error("the value cannot be encoded: {reason}")]
     Unencodable {
-        /// What the encoder says.
+        /// The encoder's error.
         reason: String,
     },
 }
 
-/// Why bytes were refused.
+/// A decoding error.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
-    /// There is not even a version byte.
+    /// The input is empty.
     #[error("there are no bytes to decode")]
     Empty,
-    /// Written by a version that this program does not know.
+    /// The input has an unknown version.
     #[error("encoded with version {found}, this program reads version {VERSION}")]
     Version {
         /// The version found.
         found: u8,
     },
-    /// More bytes than may arrive.
+    /// The input exceeds the size limit.
     #[error("{bytes} bytes arrived, at most {max} are allowed")]
     TooLarge {
-        /// Bytes that arrived.
+        /// Its size in bytes.
         bytes: usize,
-        /// Bytes that are allowed.
+        /// The limit in bytes.
         max: usize,
     },
-    /// The bytes end early or are no value of this type.
+    /// The input is truncated or not a value of the expected type.
     #[error("the bytes are no value of the expected kind: {reason}")]
     Malformed {
-        /// What the decoder says.
+        /// The decoder's error.
         reason: String,
     },
-    /// A value, and then more.
+    /// The input continues after the value.
     #[error("{bytes} bytes are left over after the value")]
     Trailing {
-        /// Bytes left over.
+        /// The number of trailing bytes.
         bytes: usize,
     },
 }
 
-/// Encodes `value` into at most `max` bytes, the version byte included.
+/// Encodes `value` into at most `max` bytes, including the version byte.
 pub fn encode<T: Serialize + ?Sized>(value: &T, max: usize) -> Result<Bytes, EncodeError> {
     let unencodable = |error: postcard::Error| EncodeError::Unencodable {
         reason: error.to_string(),
@@ -82,10 +81,10 @@ pub fn encode<T: Serialize + ?Sized>(value: &T, max: usize) -> Result<Bytes, Enc
     Ok(bytes)
 }
 
-/// Encodes `value` after a version byte of the caller's choice, in no more memory than it takes.
+/// Encodes `value` after the given version byte. Small values allocate exactly their size.
 ///
 /// # Errors
-/// A value that postcard cannot write.
+/// Fails if postcard cannot encode the value.
 pub fn with_version<T: Serialize + ?Sized>(
     value: &T,
     version: u8,
@@ -105,10 +104,10 @@ pub fn with_version<T: Serialize + ?Sized>(
     }
 }
 
-/// Decodes what `encode` wrote, of at most `max` bytes.
+/// Decodes the output of `encode`, of at most `max` bytes.
 ///
-/// `T` must not hold sequences of values that take no bytes (such as `Vec<()>`): their length is
-/// not bounded by the input.
+/// `T` must not contain sequences of zero-sized values, such as `Vec<()>`, because the input does not bound their
+/// length.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8], max: usize) -> Result<T, DecodeError> {
     let (value, rest) = decode_first(bytes, max)?;
     if !rest.is_empty() {
@@ -117,7 +116,7 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8], max: usize) -> Result<T, Decode
     Ok(value)
 }
 
-/// Decodes the beginning of what `encode` wrote, and gives the bytes after it.
+/// Decodes a prefix of the output of `encode` and returns the remaining bytes.
 pub fn decode_first<T: DeserializeOwned>(
     bytes: &[u8],
     max: usize,

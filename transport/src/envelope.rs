@@ -1,7 +1,4 @@
-//! A message with everything that its target needs: stamp, sender, target, program, body.
-//! Before it: the outbox or a door, which fills it in. After it: `codec`, the bus, a `Deliver`.
-//! Guarantees: its bytes are read back equal or refused, see `codec`.
-//! Leaves to others: what the body means (JSON text, normalised by `vm`).
+//! The envelope of a message: stamp, sender, target, program and body. The body is opaque to this crate.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -11,28 +8,28 @@ use crate::codec::{self, DecodeError, EncodeError};
 use crate::limits::ENVELOPE_BYTES_MAX;
 use crate::stamp::Stamp;
 
-/// One message on its way.
+/// A message in transit.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Envelope {
-    /// Which message, why, when.
+    /// Its id, cause and time.
     pub stamp: Stamp,
-    /// The sender; none where it came through a door.
+    /// The sender, or `None` if it came from a client.
     pub from: Option<Address>,
     /// The target: an instance, or a bare name.
     pub to: Address,
-    /// Hash of the program that the sender fixed for a run that this message starts.
+    /// Hash of the program that the sender pinned for a run that this message starts.
     pub program: Option<[u8; 32]>,
-    /// The message itself.
+    /// The message body.
     pub body: Bytes,
 }
 
 impl Envelope {
-    /// The bytes that travel; refused where they exceed the limit of an envelope.
+    /// Encodes the envelope. Fails if it exceeds [`ENVELOPE_BYTES_MAX`].
     pub fn encode(&self) -> Result<Bytes, EncodeError> {
         codec::encode(self, ENVELOPE_BYTES_MAX)
     }
 
-    /// Reads what `encode` wrote. Never panics, whatever the bytes are.
+    /// Decodes the output of `encode`. Never panics.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         codec::decode(bytes, ENVELOPE_BYTES_MAX)
     }

@@ -1,8 +1,7 @@
-//! Headers of a bus message, and the stamp as headers for programs in any language.
-//! Before it: the stamp of an outgoing message. After it: the bus adapter, an external service.
-//! Guarantees: bounded; names and values hold nothing that could break a line of the protocol;
-//! a stamp written here is read back equal, but for the span at which its trace goes on.
-//! Leaves to others: headers of their own.
+//! Headers of bus messages, and the encoding of a stamp as headers for external programs.
+//!
+//! Headers are size-limited and cannot contain characters that would break a protocol line. A stamp round-trips except
+//! for the span under which its trace continues.
 
 use std::borrow::Cow;
 
@@ -25,57 +24,57 @@ pub const TRACEPARENT: &str = "traceparent";
 /// W3C trace state.
 pub const TRACESTATE: &str = "tracestate";
 
-/// Set by a bus alone, on the word that nobody listens where something was asked.
+/// Marks the bus's notice that a request's subject has no subscriber. Only a bus sets it.
 pub const NOBODY_LISTENS: &str = "Troupe-Nobody-Listens";
 
-/// Why headers were refused.
+/// Invalid headers.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum HeaderError {
-    /// More headers than one message may have.
+    /// The message has too many headers.
     #[error("a message has at most {HEADERS_MAX} headers")]
     TooMany,
-    /// A name that is empty, too long, or holds other than visible ASCII without a colon.
+    /// A name is empty, too long, or contains a colon or anything but visible ASCII.
     #[error("{name:?} is no name of a header")]
     Name {
         /// The name, as given.
         name: String,
     },
-    /// A value that is too long or holds other than printable ASCII.
+    /// A value is too long, is not printable ASCII, or starts or ends with a space.
     #[error("the value of {name} is not printable ASCII of at most {HEADER_VALUE_BYTES_MAX} bytes")]
     Value {
         /// The header's name.
         name: String,
     },
-    /// A header that a stamp needs is not there.
-    #[error("there is no header {name}")]
+    /// A header of the stamp is missing.
+    #[error("missing header {name}")]
     Missing {
         /// The header's name.
         name: &'static str,
     },
-    /// A header that holds no id.
+    /// A header does not contain a valid id.
     #[error("{name}: {source}")]
     Id {
         /// The header's name.
         name: &'static str,
-        /// What is wrong with it.
+        /// The parse error.
         source: IdError,
     },
-    /// A timestamp that is none.
+    /// The timestamp is invalid.
     #[error("{TIMESTAMP}: {0}")]
     Time(#[from] TimeError),
-    /// A trace context that is none.
+    /// The trace context is invalid.
     #[error("{TRACEPARENT}: {0}")]
     Trace(#[from] TraceError),
 }
 
-/// Headers of one message. Names compare without regard to case. A bus may change the order.
+/// The headers of one message. Names are case-insensitive, and a bus may reorder them.
 #[derive(Debug, Clone, Default)]
 pub struct Headers {
     entries: Vec<(Cow<'static, str>, String)>,
 }
 
 impl Headers {
-    /// No headers; takes no memory.
+    /// Creates empty headers without allocating.
     #[must_use]
     pub const fn new() -> Self {
         Self {
@@ -83,7 +82,7 @@ impl Headers {
         }
     }
 
-    /// Sets a header, in place of one of that name.
+    /// Sets a header, replacing any with the same name.
     pub fn set(
         &mut self,
         name: impl Into<Cow<'static, str>>,
@@ -96,7 +95,7 @@ impl Headers {
             });
         }
         let printable = value.bytes().all(|byte| (0x20..0x7f).contains(&byte));
-        // Blanks at the ends are lost on NATS, so they are refused everywhere.
+        // NATS strips surrounding spaces, so reject them on every bus.
         if !printable || value.len() > HEADER_VALUE_BYTES_MAX || value.trim() != value {
             return Err(HeaderError::Value {
                 name: name.into_owned(),
@@ -112,7 +111,7 @@ impl Headers {
         Ok(())
     }
 
-    /// The value of a header.
+    /// Returns the value of a header.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&str> {
         self.entries
@@ -121,27 +120,27 @@ impl Headers {
             .map(|entry| entry.1.as_str())
     }
 
-    /// All headers, as name and value.
+    /// Iterates over names and values.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         self.entries
             .iter()
             .map(|(name, value)| (name.as_ref(), value.as_str()))
     }
 
-    /// How many there are.
+    /// Returns the number of headers.
     #[must_use]
     pub fn len(&self) -> usize {
         self.entries.len()
     }
 
-    /// Whether there are none.
+    /// Returns whether there are no headers.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 
-    /// Bytes that the headers take on NATS, which counts them with the payload: a version line,
-    /// a line for each header, and an empty line. None where there are no headers.
+    /// Returns the size of the headers on NATS, which counts towards the payload limit: a version line, one line per
+    /// header and an empty line. Returns 0 if there are no headers.
     #[must_use]
     pub fn wire_bytes(&self) -> usize {
         if self.entries.is_empty() {
@@ -155,8 +154,8 @@ impl Headers {
         "NATS/1.0\r\n\r\n".len() + lines
     }
 
-    /// The headers of a message with that stamp, for programs outside. Their spans, and what they publish with
-    /// the same `traceparent`, hang below the span of what was made of the message: nothing else of it is sure to have one.
+    /// Encodes a stamp as headers for external programs. `traceparent` names the message's `turn` span, the only one
+    /// that is certain to exist, so that their spans become its children.
     #[must_use]
     pub fn of_stamp(stamp: &Stamp) -> Self {
         let trace = stamp.trace.child(stamp.id, HopKind::Turn);
@@ -175,7 +174,7 @@ impl Headers {
         Self { entries }
     }
 
-    /// The stamp that `of_stamp` wrote, with the trace at the span that it names.
+    /// Decodes the stamp that `of_stamp` wrote, with the trace context from `traceparent`.
     pub fn stamp(&self) -> Result<Stamp, HeaderError> {
         Ok(Stamp {
             id: self
@@ -194,7 +193,7 @@ impl Headers {
         })
     }
 
-    /// The trace context that the sender wants continued, if it sent one.
+    /// Returns the sender's trace context, if any.
     pub fn trace(&self) -> Result<Option<TraceContext>, HeaderError> {
         let Some(parent) = self.get(TRACEPARENT) else {
             return Ok(None);
@@ -215,7 +214,7 @@ impl Headers {
     }
 }
 
-/// Equal where both have the same names and values, in any order.
+/// Headers are equal if they have the same names and values, in any order.
 impl PartialEq for Headers {
     fn eq(&self, other: &Self) -> bool {
         self.len() == other.len()
@@ -231,7 +230,7 @@ fn same(left: &str, right: &str) -> bool {
     left.eq_ignore_ascii_case(right)
 }
 
-/// Visible ASCII without a colon, which would end the name.
+/// Accepts visible ASCII without a colon, which would end the name.
 fn is_name(name: &str) -> bool {
     let visible = |byte: u8| (0x21..0x7f).contains(&byte) && byte != b':';
     !name.is_empty() && name.len() <= HEADER_NAME_BYTES_MAX && name.bytes().all(visible)

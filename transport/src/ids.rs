@@ -1,43 +1,43 @@
-//! The ids of everything that is named by a number: cluster, node, shard, incarnation, run, message.
-//! Before it: `origin`, which derives message and run ids. After it: stamps, subjects, headers.
-//! Guarantees: one printed form per id, which parses back; the printed form is what JSON carries.
-//! Leaves to others: making node and cluster ids (the node's data folder, the system group).
+//! Ids of clusters, nodes, shards, incarnations, runs and messages.
+//!
+//! Each id has exactly one string form, which parses back. JSON uses it for all ids but the decimal ones, which are
+//! numbers.
 
 use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-/// Why a text is no id.
+/// A string is not a valid id.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum IdError {
-    /// The text has another length than the printed form of this id.
+    /// The string has the wrong length.
     #[error("{what} has {expected} hexadecimal digits, this has {found} characters")]
     Length {
-        /// Which id was read.
+        /// The kind of id.
         what: &'static str,
-        /// Digits of its printed form.
+        /// The expected number of digits.
         expected: usize,
-        /// Characters that were found.
+        /// The actual number of characters.
         found: usize,
     },
-    /// A character that is no lower-case hexadecimal digit.
+    /// A character is not a lower-case hexadecimal digit.
     #[error("{what} has only the digits 0-9 and a-f")]
     Digit {
-        /// Which id was read.
+        /// The kind of id.
         what: &'static str,
     },
-    /// The text is no decimal number of this id's range.
+    /// The string is not a decimal number in the id's range.
     #[error("{what} is a decimal number from 0 to {max}")]
     Number {
-        /// Which id was read.
+        /// The kind of id.
         what: &'static str,
         /// The largest value.
         max: u64,
     },
 }
 
-/// Ids that are bytes: printed as lower-case hexadecimal digits, all of them.
+/// Defines a byte-array id that is formatted as fixed-width lower-case hexadecimal.
 macro_rules! hex_id {
     ($(#[$doc:meta])* $name:ident, $bytes:literal, $what:literal) => {
         $(#[$doc])*
@@ -90,7 +90,7 @@ macro_rules! hex_id {
     };
 }
 
-/// Ids that people count: printed as decimal numbers.
+/// Defines a numeric id that is formatted as decimal.
 macro_rules! number_id {
     ($(#[$doc:meta])* $name:ident, $what:literal) => {
         $(#[$doc])*
@@ -117,7 +117,7 @@ macro_rules! number_id {
 }
 
 hex_id!(
-    /// A cluster, made once when it is initialised; a restored cluster has a new one.
+    /// A cluster. Generated when it is initialized; a restored cluster gets a new one.
     ClusterId, 16, "a cluster id"
 );
 hex_id!(
@@ -125,8 +125,8 @@ hex_id!(
     RunId, 16, "a run id"
 );
 hex_id!(
-    /// A message. Its first six bytes are its story's tag, so that a scan by prefix finds the
-    /// whole story; see `docs/decisions/0001-message-ids.md`.
+    /// A message. The first six bytes are its story's tag, so a prefix scan finds the whole story; see
+    /// `docs/decisions/0001-message-ids.md`.
     MessageId, 16, "a message id"
 );
 number_id!(
@@ -134,11 +134,11 @@ number_id!(
     ShardId, "a shard id"
 );
 number_id!(
-    /// Which life of a shard or node: raised by restore, split, forced recovery or a restart.
+    /// The incarnation of a shard or node. Incremented by a restore, split, forced recovery or restart.
     Incarnation, "an incarnation"
 );
 
-/// A node, made once and kept in its data folder. Printed as 16 hexadecimal digits.
+/// A node. Generated once and stored in its data directory. Formatted as 16 hexadecimal digits.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId(pub u64);
 
@@ -167,7 +167,7 @@ impl FromStr for NodeId {
 
 impl Serialize for NodeId {
     fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
-        // JSON numbers lose digits above 2^53, so people get the printed form.
+        // JSON numbers lose precision above 2^53, so use the string form.
         if out.is_human_readable() {
             out.collect_str(self)
         } else {
@@ -198,15 +198,14 @@ pub(crate) fn write_hex<'d>(bytes: &[u8], digits: &'d mut [u8]) -> &'d str {
     std::str::from_utf8(digits).expect("hexadecimal digits are ASCII")
 }
 
-/// The bytes as lower-case hexadecimal digits.
+/// Formats bytes as lower-case hexadecimal digits.
 #[must_use]
 pub fn hex(bytes: &[u8]) -> String {
     let mut digits = vec![0; bytes.len() * 2];
     write_hex(bytes, &mut digits).to_owned()
 }
 
-/// Reads exactly the digits that `bytes` need; upper-case digits are refused, so that every id
-/// has one printed form.
+/// Parses exactly enough digits to fill `bytes`. Rejects upper case, so that every id has one string form.
 pub(crate) fn read_hex(text: &str, bytes: &mut [u8], what: &'static str) -> Result<(), IdError> {
     let digits = text.as_bytes();
     if digits.len() != bytes.len() * 2 {

@@ -1,9 +1,8 @@
-//! What travels between nodes, and the port it travels through: ids, causal stamp, envelope,
-//! codec, subjects, and the `Bus` that adapters implement.
-//! Before it on a message's way: the sender's outbox or a door. After it: the target's door.
-//! Guarantees: pure (no clock, entropy, threads, files); every decoder is total and bounded.
-//! Leaves to others: delivery (the `cluster` channels), the meaning of a message (`vm`), and
-//! moving bytes (`transport-memory`, `transport-nats`).
+//! Message types shared by all nodes (ids, causal stamps, envelopes, codec and subjects), and the `Bus` port that
+//! adapters implement.
+//!
+//! This crate is pure: it uses no clock, randomness, threads or files. Every decoder is bounded and never panics.
+//! Reliable delivery is implemented by the channels in `cluster`.
 
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used))]
@@ -18,6 +17,7 @@ pub mod envelope;
 pub mod headers;
 pub mod ids;
 pub mod limits;
+mod message;
 pub mod origin;
 pub mod span;
 pub mod stamp;

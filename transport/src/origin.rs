@@ -1,19 +1,19 @@
-//! Derives message and run ids from where a message comes from: never random, never repeated.
-//! Before it: a step of a run in `Shard::apply`, or a door. After it: the stamp.
-//! Guarantees: the same origin gives the same id on every replica and at every resend, and two
-//! origins give two ids (up to 80 bits of hash, or of time and hash); all messages of a story share its tag;
-//! ids grow with the stories of a door or shard, and within a story about with time.
-//! Leaves to others: never using an origin twice. Layout: `docs/decisions/0001-message-ids.md`.
+//! Derives message and run ids deterministically from their origin.
+//!
+//! The same origin gives the same id on every replica and on every resend. Different origins give different ids, up to
+//! collisions in 80 bits of hash, or of time and hash. All messages of a story share its tag. Ids increase with the
+//! stories of a gateway or shard, and roughly with time within a story. Callers must never reuse an origin. See
+//! `docs/decisions/0001-message-ids.md` for the layout.
 
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::clock::HybridTime;
 use crate::ids::{ClusterId, Incarnation, MessageId, NodeId, RunId, ShardId};
 
-/// Bytes at the front of a message id that all messages of one story share.
+/// Length of the id prefix that all messages of a story share.
 pub const STORY_TAG_BYTES: usize = 6;
 
-/// First byte of every hashed layout: what kind of origin follows. Never reused for another layout.
+/// The first byte of each hashed layout identifies the kind of origin. Never reuse a value.
 const KIND_DOOR: u8 = 1;
 const KIND_STEP: u8 = 2;
 const KIND_RUN: u8 = 3;
@@ -21,50 +21,50 @@ const KIND_FIRST: u8 = 4;
 const KIND_DOOR_LIFE: u8 = 5;
 const KIND_SHARD_LIFE: u8 = 6;
 
-/// Bytes of a tag that say in which life of which door or shard the story began; the others count its stories.
+/// Tag bytes that identify the incarnation of the gateway or shard that started the story. The remaining bytes count
+/// its stories.
 const LIFE_BYTES: usize = 2;
 
-/// Bytes behind the tag of a message that was sent in its story which are the end of its time, and order them.
+/// Bytes after the tag that hold the low bits of a derived message's time, to order messages within a story.
 const TIME_BYTES: usize = 5;
 
-/// Where a story begins: a message that entered through a node's door.
+/// The origin of a message that entered through a node's gateway and starts a story.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DoorOrigin {
-    /// The cluster that was entered.
+    /// The cluster.
     pub cluster: ClusterId,
-    /// The node whose door it was.
+    /// The gateway's node.
     pub node: NodeId,
-    /// Which life of the node; a node raises it at every start.
+    /// The node's incarnation, which increases with every start.
     pub node_incarnation: Incarnation,
-    /// Counts the messages of this door in this life.
+    /// The number of the message within this incarnation of the gateway.
     pub sequence: u64,
 }
 
-/// Where a run begins: what makes its id.
+/// The origin of a run, from which its id is derived.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RunOrigin {
     /// The cluster of the run.
     pub cluster: ClusterId,
     /// The shard that owns it.
     pub shard: ShardId,
-    /// Which life of the shard.
+    /// The shard's incarnation.
     pub incarnation: Incarnation,
-    /// The number of the run in its shard, counted from the shard's first. It stands for the place in
-    /// the log at which the run began: it grows alike, and does not depend on how commands were
-    /// batched into entries. 0 for what the shard itself sends.
+    /// The sequence number of the run within its shard. Unlike a log index, it does not depend on how commands were
+    /// batched into entries. 0 for messages that the shard itself sends.
     pub run_began_at: u64,
-    /// Tells runs of one number apart; 0 where each has a number of its own.
+    /// Distinguishes runs with the same number; 0 if the number is unique.
     pub run_ordinal: u32,
 }
 
-/// Where a message of a run comes from.
+/// The origin of a message that a run sends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Origin {
     /// The cluster of the sender.
     pub cluster: ClusterId,
     /// The sender's shard.
     pub shard: ShardId,
-    /// Which life of the sender's shard.
+    /// The incarnation of the sender's shard.
     pub incarnation: Incarnation,
     /// The number of the sender's run, as in [`RunOrigin`].
     pub run_began_at: u64,
@@ -72,12 +72,12 @@ pub struct Origin {
     pub run_ordinal: u32,
     /// The sender's step, from 0.
     pub step: u64,
-    /// Counts the messages of that step.
+    /// The number of the message within that step.
     pub ordinal: u32,
 }
 
 impl RunOrigin {
-    /// The origin of a message that this run sends.
+    /// Returns the origin of a message that this run sends.
     #[must_use]
     pub fn message(&self, step: u64, ordinal: u32) -> Origin {
         Origin {
@@ -107,7 +107,7 @@ impl Origin {
 }
 
 impl MessageId {
-    /// The id of the first message of a story that enters at a door.
+    /// Returns the id of the first message of a story that enters through a gateway.
     #[must_use]
     pub fn root(origin: &DoorOrigin) -> Self {
         let mut life = Layout::<29>::new(KIND_DOOR_LIFE);
@@ -122,7 +122,7 @@ impl MessageId {
         Self::first(life.hash(), origin.sequence, layout.hash())
     }
 
-    /// The id of the first message of a story that a shard begins by itself: that of a step of no run.
+    /// Returns the id of the first message of a story that a shard starts itself, outside any run.
     #[must_use]
     pub fn own(origin: &Origin) -> Self {
         let mut life = Layout::<25>::new(KIND_SHARD_LIFE);
@@ -138,7 +138,7 @@ impl MessageId {
         Self(id)
     }
 
-    /// The id of a message that a run sends at `time`, in the story that `root` began.
+    /// Returns the id of a message that a run sends at `time`, in the story of `root`.
     #[must_use]
     pub fn derived(root: MessageId, origin: &Origin, time: HybridTime) -> Self {
         let mut id = origin.hash();
@@ -148,8 +148,8 @@ impl MessageId {
         Self(id)
     }
 
-    /// The id of the message that a run is started with, in the story of its start. Who knows the start knows
-    /// the message, so that a door can wait for it.
+    /// Returns the id of the initial message of a run, in the story of its start. It depends only on the start's id, so
+    /// that a gateway can wait for it.
     #[must_use]
     pub fn first_of(start: MessageId) -> Self {
         let mut layout = Layout::<17>::new(KIND_FIRST);
@@ -159,7 +159,7 @@ impl MessageId {
         Self(id)
     }
 
-    /// What all messages of this message's story begin with.
+    /// Returns the id prefix that all messages of this story share.
     #[must_use]
     pub fn story_tag(&self) -> [u8; STORY_TAG_BYTES] {
         let mut tag = [0; STORY_TAG_BYTES];
@@ -169,7 +169,7 @@ impl MessageId {
 }
 
 impl RunId {
-    /// The id of a run.
+    /// Returns the id of a run.
     #[must_use]
     pub fn derived(origin: &RunOrigin) -> Self {
         let mut layout = Layout::<37>::new(KIND_RUN);
@@ -182,8 +182,8 @@ impl RunId {
     }
 }
 
-/// The bytes that are hashed: a kind, then fields of fixed width, little end first. Written by
-/// hand, because the layout is part of stored data and must not follow an encoder's version.
+/// The bytes to hash: a kind, then fixed-width little-endian fields. Written by hand, because stored ids depend on the
+/// layout and it must not change with an encoder's version.
 struct Layout<const N: usize> {
     bytes: [u8; N],
     filled: usize,
@@ -201,9 +201,9 @@ impl<const N: usize> Layout<N> {
         self.filled += field.len();
     }
 
-    /// XXH3 with 128 bits, big end first.
+    /// Returns the 128-bit XXH3 hash, big-endian.
     fn hash(self) -> [u8; 16] {
-        assert_eq!(self.filled, N, "a layout is filled to its last byte");
+        assert_eq!(self.filled, N, "the layout is completely filled");
         xxh3_128(&self.bytes).to_be_bytes()
     }
 }

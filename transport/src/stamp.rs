@@ -1,8 +1,6 @@
-//! The causal stamp that every message carries: id, cause, root, time, trace.
-//! Before it: `origin` and `clock`. After it: the envelope, and the headers on the bus.
-//! Guarantees: a caused message keeps the root and the trace of its cause. Encoded (`packed`), it takes no
-//! byte for what follows from the rest of it.
-//! Leaves to others: drawing ids and times.
+//! The causal stamp that every message carries: id, cause, root, time and trace context.
+//!
+//! A message inherits the root and the trace of its cause. `packed` defines the compact encoding.
 
 mod packed;
 
@@ -10,23 +8,23 @@ use crate::clock::HybridTime;
 use crate::ids::MessageId;
 use crate::trace::{HopKind, TraceContext};
 
-/// Says which message this is, what caused it, and which story it belongs to.
+/// Identifies a message, its cause and its story.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Stamp {
     /// The message's own id.
     pub id: MessageId,
-    /// The message whose turn sent this one; none for the first of a story.
+    /// The message whose turn sent this one, or `None` for the first of a story.
     pub cause: Option<MessageId>,
-    /// The first message of the story; its own id for the first.
+    /// The first message of the story, which may be this one.
     pub root: MessageId,
     /// When it was sent.
     pub time: HybridTime,
-    /// Trace and span under which the receiver goes on.
+    /// The trace and span under which the receiver continues.
     pub trace: TraceContext,
 }
 
 impl Stamp {
-    /// The stamp of a story's first message. `trace` is the caller's context where it gave one.
+    /// Creates the stamp of a story's first message. `trace` is the caller's trace context, if any.
     #[must_use]
     pub fn root(id: MessageId, time: HybridTime, trace: Option<&TraceContext>) -> Self {
         let trace = match trace {
@@ -42,7 +40,7 @@ impl Stamp {
         }
     }
 
-    /// The stamp of a message that the turn of this one sends.
+    /// Creates the stamp of a message that is sent while processing this one.
     #[must_use]
     pub fn caused(&self, id: MessageId, time: HybridTime) -> Self {
         Self {

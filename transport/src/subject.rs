@@ -1,54 +1,53 @@
-//! Subjects and patterns of the bus: tokens joined by dots, `*` for one, `>` for the rest.
-//! Before it: `subjects`, which builds ours. After it: the bus adapters.
-//! Guarantees: a `Subject` can be published to, a `Pattern` can be subscribed to, on every bus.
-//! Leaves to others: what a subject means.
+//! Bus subjects and patterns: tokens joined by dots, with `*` matching one token and `>` the rest.
+//!
+//! Every bus accepts a `Subject` for publishing and a `Pattern` for subscribing.
 
 use std::fmt;
 use std::sync::Arc;
 
 use crate::limits::SUBJECT_BYTES_MAX;
 
-/// Why a text is no subject or pattern.
+/// An invalid subject or pattern.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SubjectError {
-    /// Empty, or with an empty token.
+    /// The string is empty or has an empty token.
     #[error("{text:?} has an empty token")]
     EmptyToken {
-        /// The text, as given.
+        /// The invalid string.
         text: String,
     },
-    /// Longer than a bus takes.
+    /// The string is too long.
     #[error("the subject has {bytes} bytes, at most {SUBJECT_BYTES_MAX} are allowed")]
     TooLong {
-        /// Bytes that it has.
+        /// Its length in bytes.
         bytes: usize,
     },
-    /// White space or a control character.
+    /// The string contains white space or a control character.
     #[error("{text:?} contains white space or a control character")]
     Character {
-        /// The text, as given.
+        /// The invalid string.
         text: String,
     },
-    /// A wildcard where none may stand.
+    /// A wildcard is misplaced.
     #[error(
         "{text:?}: a '*' stands alone in its token, a '>' alone in the last, and neither in a subject to publish to"
     )]
     Wildcard {
-        /// The text, as given.
+        /// The invalid string.
         text: String,
     },
 }
 
-/// Where a message is published. Cheap to clone.
+/// The subject that a message is published to. Cheap to clone.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Subject(Arc<str>);
 
-/// What a subscription listens to: a subject, with wildcards or without. Cheap to clone.
+/// The pattern of a subscription: a subject that may contain wildcards. Cheap to clone.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Pattern(Arc<str>);
 
 impl Subject {
-    /// A subject without wildcards.
+    /// Parses a subject, which must not contain wildcards.
     pub fn new(text: &str) -> Result<Self, SubjectError> {
         check(text)?;
         match text.contains(['*', '>']) {
@@ -59,14 +58,14 @@ impl Subject {
         }
     }
 
-    /// The subject of a message that a bus has delivered. A server accepts more than [`Subject::new`] does, such as
-    /// a `*` inside a token, and such a message must not be lost.
+    /// Wraps the subject of a received message without validation. A server accepts more than [`Subject::new`] does,
+    /// such as a `*` inside a token, and such messages must not be lost.
     #[must_use]
     pub fn received(text: &str) -> Self {
         Self(text.into())
     }
 
-    /// A subject that is known to be valid, such as one that a builder made.
+    /// Wraps a subject that is known to be valid.
     pub(crate) fn trusted(text: String) -> Self {
         debug_assert!(
             Self::new(&text).is_ok(),
@@ -75,13 +74,13 @@ impl Subject {
         Self(text.into())
     }
 
-    /// Its text.
+    /// Returns the subject as a string.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// The pattern that matches this subject alone.
+    /// Returns the pattern that matches only this subject.
     #[must_use]
     pub fn pattern(&self) -> Pattern {
         Pattern(Arc::clone(&self.0))
@@ -89,7 +88,7 @@ impl Subject {
 }
 
 impl Pattern {
-    /// A subject in which `*` stands for one token and a last `>` for one token or more.
+    /// Parses a pattern, in which `*` matches one token and a final `>` matches one or more.
     pub fn new(text: &str) -> Result<Self, SubjectError> {
         check(text)?;
         let mut tokens = text.split('.').peekable();
@@ -104,19 +103,19 @@ impl Pattern {
         Ok(Self(text.into()))
     }
 
-    /// Its text.
+    /// Returns the pattern as a string.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// Whether it has no wildcard, so that it matches one subject alone.
+    /// Returns whether the pattern has no wildcards.
     #[must_use]
     pub fn is_plain(&self) -> bool {
         !self.0.contains(['*', '>'])
     }
 
-    /// Whether messages to `subject` belong to this pattern.
+    /// Returns whether the pattern matches `subject`.
     #[must_use]
     pub fn matches(&self, subject: &Subject) -> bool {
         let mut tokens = subject.as_str().split('.');

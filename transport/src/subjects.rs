@@ -1,8 +1,6 @@
-//! All subjects of a cluster: built here, parsed here, and nowhere else.
-//! Before it: an address, a shard or a node to reach. After it: the bus.
-//! Guarantees: every built subject parses back to what it was built from; two targets never
-//! share a subject.
-//! Leaves to others: who subscribes to what.
+//! Builds and parses all subjects of a cluster.
+//!
+//! Every subject parses back to its target, and no two targets share a subject.
 
 use crate::address::{Address, AddressError, Namespace, check};
 use crate::ids::{IdError, NodeId, ShardId};
@@ -10,28 +8,28 @@ use crate::limits::CLUSTER_NAME_BYTES_MAX;
 use crate::subject::{Pattern, Subject};
 use crate::token::{self, TokenError};
 
-/// Why a subject stands for nothing of ours.
+/// A subject cannot be parsed as a route.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RouteError {
-    /// It belongs to another cluster, or to another program.
-    #[error("the subject {subject:?} is not one of this cluster")]
+    /// The subject belongs to another cluster or application.
+    #[error("the subject {subject:?} does not belong to this cluster")]
     Foreign {
         /// The subject, as received.
         subject: String,
     },
-    /// It is of this cluster, but no form that is known.
-    #[error("the subject {subject:?} has no meaning here")]
+    /// The subject has this cluster's prefix but an unknown form.
+    #[error("the subject {subject:?} has an unknown form")]
     Unknown {
         /// The subject, as received.
         subject: String,
     },
-    /// One of its tokens is not written as a token.
+    /// A token is not properly escaped.
     #[error(transparent)]
     Token(#[from] TokenError),
-    /// Its tokens are no address.
+    /// The tokens do not form a valid address.
     #[error(transparent)]
     Address(#[from] AddressError),
-    /// Its node or shard is none.
+    /// The node or shard id is invalid.
     #[error(transparent)]
     Id(#[from] IdError),
 }
@@ -41,26 +39,26 @@ pub enum RouteError {
 pub struct ClusterName(String);
 
 impl ClusterName {
-    /// A cluster's name.
+    /// Validates a cluster name.
     pub fn new(name: &str) -> Result<Self, AddressError> {
         let allowed = |character: char| character != '/' && !character.is_control();
         check("a cluster's name", name, CLUSTER_NAME_BYTES_MAX, allowed)?;
         Ok(Self(name.to_owned()))
     }
 
-    /// Its text.
+    /// Returns the name as a string.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 }
 
-/// What raft sends between nodes; each on a subject of its own, so that one never waits for another.
+/// The kinds of raft traffic. Each has its own subject, so that they do not block each other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RaftChannel {
-    /// Votes, pre-votes, heartbeats, hand-overs: small and urgent.
+    /// Votes, pre-votes, heartbeats and leadership transfers: small and urgent.
     Vote,
-    /// Entries of the log.
+    /// Log entries.
     Append,
     /// Chunks of snapshots.
     Snapshot,
@@ -78,14 +76,14 @@ impl RaftChannel {
     }
 }
 
-/// What programs of a cluster's users use on the bus.
+/// The families of subjects that external programs use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Family {
     /// Requests for external services.
     Service,
     /// Messages for workers.
     Worker,
-    /// What root instances emit.
+    /// Outputs of root instances.
     Outbox,
 }
 
@@ -99,43 +97,43 @@ impl Family {
     }
 }
 
-/// What a subject stands for.
+/// The meaning of a subject.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Route {
-    /// Nodes find each other.
+    /// Node discovery.
     Hello,
-    /// Nodes say where they can be connected to.
+    /// Announcements of addresses for direct connections.
     Peers,
     /// Requests of one kind to one node.
     Node {
         /// The node.
         node: NodeId,
-        /// The kind, as text.
+        /// The kind of request.
         kind: String,
     },
     /// Raft between nodes.
     Raft {
-        /// The node that receives.
+        /// The receiving node.
         node: NodeId,
-        /// What is sent.
+        /// The kind of traffic.
         channel: RaftChannel,
     },
-    /// Whoever leads a shard.
+    /// The leader of a shard.
     Shard(ShardId),
-    /// Answers to a request that a shard has made to a service.
+    /// Responses to a shard's request to a service.
     Answer {
         /// The shard.
         shard: ShardId,
-        /// Names the request.
+        /// Identifies the request.
         token: String,
     },
     /// Messages for an external service.
     Service(Address),
     /// Messages for a worker or an instance.
     Worker(Address),
-    /// What a root instance emits.
+    /// Outputs of a root instance.
     Outbox(Address),
-    /// What a stream of the bus delivers for a worker.
+    /// Stream messages delivered to a worker.
     Stream(Address),
 }
 
@@ -147,7 +145,7 @@ pub struct Subjects {
 }
 
 impl Subjects {
-    /// The subjects of the cluster of that name.
+    /// Creates the subjects of the named cluster.
     #[must_use]
     pub fn new(cluster: &ClusterName) -> Self {
         Self {
@@ -155,13 +153,13 @@ impl Subjects {
         }
     }
 
-    /// `troupe.C.hello`: every node listens and answers.
+    /// `troupe.C.hello`: node discovery. Every node subscribes and replies.
     #[must_use]
     pub fn hello(&self) -> Subject {
         self.build("hello")
     }
 
-    /// `troupe.C.peers`: nodes that take connections say where.
+    /// `troupe.C.peers`: announcements of addresses for direct connections.
     #[must_use]
     pub fn peers(&self) -> Subject {
         self.build("peers")
@@ -185,25 +183,25 @@ impl Subjects {
         self.build(&format!("node.{node}.raft.{}", channel.token()))
     }
 
-    /// `troupe.C.shard.N`: the leader of a shard listens.
+    /// `troupe.C.shard.N`: requests to the leader of a shard.
     #[must_use]
     pub fn shard(&self, shard: ShardId) -> Subject {
         self.build(&format!("shard.{shard}"))
     }
 
-    /// `troupe.C.answer.SHARD.TOKEN`: where a shard takes the answers to one of its requests to services.
+    /// `troupe.C.answer.SHARD.TOKEN`: responses to one of a shard's requests to services.
     #[must_use]
     pub fn answer(&self, shard: ShardId, token: &str) -> Subject {
         self.build(&format!("answer.{shard}.{}", token::encode(token)))
     }
 
-    /// `troupe.C.answer.SHARD.*`: the answers to all requests of a shard.
+    /// `troupe.C.answer.SHARD.*`: responses to all requests of a shard.
     #[must_use]
     pub fn answers(&self, shard: ShardId) -> Pattern {
         self.pattern(&format!("answer.{shard}.*"))
     }
 
-    /// `troupe.C.NS.service.NAME`: messages for an external service. The key plays no part.
+    /// `troupe.C.NS.service.NAME`: messages for an external service. The key is ignored.
     #[must_use]
     pub fn service(&self, address: &Address) -> Subject {
         let name = token::encode(address.name());
@@ -219,49 +217,50 @@ impl Subjects {
         self.addressed("worker", address)
     }
 
-    /// `troupe.C.NS.outbox.NAME` or `….NAME.KEY`: what a root instance emits.
+    /// `troupe.C.NS.outbox.NAME` or `….NAME.KEY`: outputs of a root instance.
     #[must_use]
     pub fn outbox(&self, address: &Address) -> Subject {
         self.addressed("outbox", address)
     }
 
-    /// `troupe.C.NS.stream.NAME`: where a stream of the bus delivers what a worker subscribes to.
+    /// `troupe.C.NS.stream.NAME`: the delivery subject for the stream that a worker subscribes to.
     #[must_use]
     pub fn stream(&self, address: &Address) -> Subject {
         self.addressed("stream", &address.without_key())
     }
 
-    /// `troupe.C.*.worker.>`: what every node's door listens to, as one queue group.
+    /// `troupe.C.*.worker.>`: requests for all workers. The gateways subscribe as one queue group.
     #[must_use]
     pub fn all_workers(&self) -> Pattern {
         self.pattern("*.worker.>")
     }
 
-    /// `troupe.C.NS.outbox.>`: everything that a namespace emits.
+    /// `troupe.C.NS.outbox.>`: all outputs of a namespace.
     #[must_use]
     pub fn all_outboxes(&self, namespace: &Namespace) -> Pattern {
         self.pattern(&format!("{}.outbox.>", token::encode(namespace.as_str())))
     }
 
-    /// `troupe.C.>`: everything of the cluster.
+    /// `troupe.C.>`: all subjects of the cluster.
     #[must_use]
     pub fn all(&self) -> Pattern {
         self.pattern(">")
     }
 
-    /// `troupe.C.inbox`: what the subjects begin with at which nodes take answers. Programs may listen to `_INBOX.>`.
+    /// `troupe.C.inbox`: the prefix of the nodes' reply subjects. Separate from `_INBOX.>`, which external programs may
+    /// subscribe to.
     #[must_use]
     pub fn inbox(&self) -> Subject {
         self.build("inbox")
     }
 
-    /// `troupe.C.answer.>`: the answers of all services.
+    /// `troupe.C.answer.>`: responses of all services.
     #[must_use]
     pub fn all_answers(&self) -> Pattern {
         self.pattern("answer.>")
     }
 
-    /// The subjects of a family: of one namespace or all, and of one name with its keys or all.
+    /// Returns the patterns of a family, optionally restricted to one namespace and to one name with its keys.
     #[must_use]
     pub fn family(
         &self,
@@ -280,7 +279,7 @@ impl Subjects {
         }
     }
 
-    /// What a subject stands for. Refuses subjects of other clusters and unknown forms.
+    /// Parses a subject. Rejects subjects of other clusters and unknown forms.
     pub fn parse(&self, subject: &str) -> Result<Route, RouteError> {
         let Some(rest) = subject.strip_prefix(self.prefix.as_str()) else {
             return Err(RouteError::Foreign {

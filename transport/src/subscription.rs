@@ -1,7 +1,6 @@
-//! The receiving end of a subscription: a stream of messages that ends the subscription on drop.
-//! Before it: an adapter, which feeds it. After it: a door, raft's network, a service.
-//! Guarantees: messages in the order of arrival; drops are counted where they happen.
-//! Leaves to others: capacity and wake-ups, which are the adapter's.
+//! The receiving end of a subscription: a stream of messages in order of arrival.
+//!
+//! The adapter manages the queue and counts its drops.
 
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -12,19 +11,19 @@ use std::task::{Context, Poll};
 use futures_core::Stream;
 use futures_core::stream::BoxStream;
 
-use crate::bus::BusMessage;
+use crate::message::BusMessage;
 
-/// Counts what a subscription had to drop. Clones count together.
+/// Counts the messages that a subscription dropped. Clones share the count.
 #[derive(Debug, Clone, Default)]
 pub struct DropCounter(Arc<AtomicU64>);
 
 impl DropCounter {
-    /// Counts one more.
+    /// Counts one drop.
     pub fn add_one(&self) {
         self.0.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// How many so far.
+    /// Returns the count.
     #[must_use]
     pub fn get(&self) -> u64 {
         self.0.load(Ordering::Relaxed)
@@ -38,19 +37,19 @@ pub struct Subscription {
 }
 
 impl Subscription {
-    /// Made by adapters. Dropping `messages` must unsubscribe.
+    /// Creates a subscription for an adapter. Dropping `messages` must unsubscribe.
     #[must_use]
     pub fn new(messages: BoxStream<'static, BusMessage>, drops: DropCounter) -> Self {
         Self { messages, drops }
     }
 
-    /// The next message; none when the bus is closed.
+    /// Returns the next message, or `None` once the bus is closed.
     pub async fn receive(&mut self) -> Option<BusMessage> {
         poll_fn(|context| self.messages.as_mut().poll_next(context)).await
     }
 
-    /// Waits for a message and appends it and what else has arrived, at most `limit`, to `batch`.
-    /// Gives how many were appended; 0 when the bus is closed.
+    /// Waits for a message, then appends up to `limit` queued messages to `batch`. Returns the number appended, which
+    /// is 0 once the bus is closed.
     pub async fn receive_many(&mut self, batch: &mut Vec<BusMessage>, limit: usize) -> usize {
         let before = batch.len();
         poll_fn(|context| self.poll_many(context, batch, before, limit)).await;
@@ -75,13 +74,13 @@ impl Subscription {
         Poll::Ready(())
     }
 
-    /// Messages that arrived while its capacity was used up, and are lost.
+    /// Returns the number of messages dropped because the queue was full.
     #[must_use]
     pub fn dropped(&self) -> u64 {
         self.drops.get()
     }
 
-    /// The counter itself, for metrics.
+    /// Returns the drop counter, for metrics.
     #[must_use]
     pub fn drop_counter(&self) -> DropCounter {
         self.drops.clone()

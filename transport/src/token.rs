@@ -1,32 +1,33 @@
-//! One token of a subject: any text, written with letters, digits, `_`, `-` and `=XX`.
-//! Before it: a cluster's name, a namespace, a worker's name or key. After it: `subjects`.
-//! Guarantees: every text has exactly one token, and every token one text; others are refused.
-//! Leaves to others: joining tokens with dots.
+//! Escapes any string as one subject token, using letters, digits, `_`, `-` and `=XX`.
+//!
+//! The mapping is one-to-one: non-canonical tokens are rejected.
 
 use std::borrow::Cow;
 
-/// Why a token was refused.
+/// An invalid token.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TokenError {
-    /// A byte that a token may not hold, or an escape that `encode` would not have written.
-    #[error("byte {at} of the token is no letter, digit, '_', '-' or needed '=XX'")]
+    /// The token has a forbidden byte, or an escape that `encode` would not write.
+    #[error(
+        "invalid byte {at} in a subject token; expected a letter, digit, '_', '-' or a required '=XX' escape"
+    )]
     Malformed {
         /// Offset of the byte in the token.
         at: usize,
     },
-    /// The escaped bytes are no UTF-8.
-    #[error("the token does not stand for UTF-8 text")]
+    /// The unescaped bytes are not valid UTF-8.
+    #[error("the subject token does not decode to valid UTF-8")]
     NotText,
 }
 
 const UPPER_DIGITS: &[u8; 16] = b"0123456789ABCDEF";
 
-/// Whether a byte stands for itself.
+/// Returns whether a byte needs no escape.
 const fn is_plain(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'-'
 }
 
-/// Writes every byte outside `[A-Za-z0-9_-]` as `=XX`.
+/// Escapes every byte outside `[A-Za-z0-9_-]` as `=XX`.
 #[must_use]
 pub fn encode(text: &str) -> Cow<'_, str> {
     if text.bytes().all(is_plain) {
@@ -45,7 +46,7 @@ pub fn encode(text: &str) -> Cow<'_, str> {
     Cow::Owned(token)
 }
 
-/// Reads a token. Refuses what `encode` does not write, so that no two subjects mean one target.
+/// Decodes a token. Rejects anything that `encode` would not write, so that no two subjects have the same target.
 pub fn decode(token: &str) -> Result<Cow<'_, str>, TokenError> {
     if token.bytes().all(is_plain) {
         return Ok(Cow::Borrowed(token));
@@ -67,7 +68,7 @@ pub fn decode(token: &str) -> Result<Cow<'_, str>, TokenError> {
         .map_err(|_| TokenError::NotText)
 }
 
-/// The byte that an escape at the front of `source` stands for, if it needs one.
+/// Decodes the escape at the start of `source`. Returns `None` if it is malformed or unnecessary.
 fn escaped(source: &[u8]) -> Option<u8> {
     let [b'=', high, low, ..] = *source else {
         return None;

@@ -1,8 +1,6 @@
-//! W3C trace context: which trace and span a message continues.
-//! Before it: a request's `traceparent`, or a root message's id. After it: the stamp, the headers.
-//! Guarantees: ids are derived from message ids, so that a replay gives the same trace; never
-//! all zero; what is printed parses back.
-//! Leaves to others: spans themselves and their export (`node`).
+//! W3C trace context: the trace and span that a message continues.
+//!
+//! Trace and span ids are derived from message ids, so a replay produces the same trace. They are never all zero.
 //! Source: W3C Trace Context, <https://www.w3.org/TR/trace-context/>.
 
 use std::fmt;
@@ -14,16 +12,18 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::ids::{IdError, MessageId, ShardId, read_hex, write_hex};
 use crate::limits::TRACE_STATE_BYTES_MAX;
 
-/// The flag that says: this trace is recorded.
+/// The W3C flag that marks a trace as sampled.
 pub const FLAG_SAMPLED: u8 = 1;
 
-/// Why a trace context was refused.
+/// An invalid trace context.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TraceError {
     /// Not of the form `VERSION-TRACE-SPAN-FLAGS`.
-    #[error("a traceparent is 00-TRACE-SPAN-FLAGS with 32, 16 and 2 digits")]
+    #[error(
+        "invalid traceparent; expected 00-TRACE-SPAN-FLAGS with 32, 16 and 2 hexadecimal digits"
+    )]
     Form,
-    /// A part that is no lower-case hexadecimal number of its length.
+    /// A part is not lower-case hexadecimal of the required length.
     #[error("{0}")]
     Digits(#[from] IdError),
     /// Version ff, which W3C forbids.
@@ -32,12 +32,14 @@ pub enum TraceError {
     /// A trace or span id of zeros, which W3C forbids.
     #[error("trace id and span id must not be all zero")]
     Zero,
-    /// A `tracestate` that is too long or holds other than printable ASCII.
-    #[error("a tracestate is printable ASCII of at most {TRACE_STATE_BYTES_MAX} bytes")]
+    /// The `tracestate` is empty, too long or not printable ASCII.
+    #[error(
+        "invalid tracestate; expected printable ASCII of at most {TRACE_STATE_BYTES_MAX} bytes"
+    )]
     State,
 }
 
-/// What other tracing systems want carried along; opaque here.
+/// Vendor-specific trace data, propagated unchanged.
 #[derive(Clone, PartialEq, Eq)]
 pub struct TraceState(Arc<str>);
 
@@ -46,36 +48,36 @@ pub struct TraceState(Arc<str>);
 pub struct TraceContext {
     /// The trace; not all zero.
     pub trace_id: [u8; 16],
-    /// The span that the receiver's spans are children of; not all zero.
+    /// The parent of the receiver's spans; not all zero.
     pub span_id: [u8; 8],
     /// W3C flags; bit 0: sampled.
     pub flags: u8,
-    /// `tracestate`, where the caller sent one.
+    /// The caller's `tracestate`, if any.
     pub state: Option<TraceState>,
 }
 
-/// Which hop of a message a span stands for. The number is part of the hashed layout: append only.
+/// The hop of a message that a span represents. The numbers are hashed into span ids, so only append.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum HopKind {
-    /// Entered a node.
+    /// The message entered a gateway.
     Door = 1,
-    /// From append to committed.
+    /// From log append to commit.
     Commit = 2,
-    /// What a message made its worker do.
+    /// The turn that processed the message.
     Turn = 3,
-    /// Left its sender's shard.
+    /// The message left its sender's shard.
     Send = 4,
-    /// Arrived at its target's shard.
+    /// The message arrived at its target's shard.
     Deliver = 5,
-    /// A call to the outside.
+    /// A request to an external service.
     Effect = 6,
-    /// A delay that passed.
+    /// A timer fired.
     Timer = 7,
 }
 
 impl HopKind {
-    /// The hop of that number.
+    /// Returns the hop with this number.
     pub(crate) const fn numbered(number: u8) -> Option<Self> {
         Some(match number {
             1 => Self::Door,
@@ -89,7 +91,7 @@ impl HopKind {
         })
     }
 
-    /// The name of the span.
+    /// Returns the name of the span.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -105,8 +107,8 @@ impl HopKind {
 }
 
 impl TraceContext {
-    /// The context of a story that brought none: its trace id is the root message's id, so that
-    /// either finds the other. Sampled.
+    /// Creates a sampled context for a story that came without one. The trace id is the root message's id, so either
+    /// can be used to find the other.
     #[must_use]
     pub fn root(id: MessageId) -> Self {
         let span_id = span_id(id, HopKind::Door);
@@ -118,7 +120,7 @@ impl TraceContext {
         }
     }
 
-    /// The trace id of a story that brought none.
+    /// Returns the trace id of a story that came without a trace context.
     pub(crate) fn trace_of(root: MessageId) -> [u8; 16] {
         match root.0 == [0; 16] {
             true => NON_ZERO_TRACE,
@@ -126,7 +128,7 @@ impl TraceContext {
         }
     }
 
-    /// The same trace, at the span of `hop` of message `id`.
+    /// Returns the same trace at the span of `hop` of message `id`.
     #[must_use]
     pub fn child(&self, id: MessageId, hop: HopKind) -> Self {
         Self {
@@ -135,20 +137,20 @@ impl TraceContext {
         }
     }
 
-    /// Whether this trace is recorded.
+    /// Returns whether this trace is sampled.
     #[must_use]
     pub const fn is_sampled(&self) -> bool {
         self.flags & FLAG_SAMPLED != 0
     }
 
-    /// The value of the `traceparent` header.
+    /// Returns the value of the `traceparent` header.
     #[must_use]
     pub fn traceparent(&self) -> String {
         self.to_string()
     }
 
-    /// Reads `traceparent` and, where there is one, `tracestate`. A bad `tracestate` is left out,
-    /// as W3C asks; a bad `traceparent` is an error.
+    /// Parses `traceparent` and an optional `tracestate`. An invalid `tracestate` is ignored, as W3C specifies. An
+    /// invalid `traceparent` is an error.
     pub fn parse(traceparent: &str, tracestate: Option<&str>) -> Result<Self, TraceError> {
         let mut context: Self = traceparent.parse()?;
         context.state = tracestate.and_then(|state| TraceState::new(state).ok());
@@ -156,10 +158,10 @@ impl TraceContext {
     }
 }
 
-/// Stands in for a trace id of zeros, which W3C forbids.
+/// Replaces a trace id of zeros, which W3C forbids.
 const NON_ZERO_TRACE: [u8; 16] = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1];
 
-/// The id of the span of one hop of one message: XXH3 over the id and the hop's number.
+/// Returns the span id for one hop of a message: XXH3 over the message id and the hop's number.
 #[must_use]
 pub fn span_id(id: MessageId, hop: HopKind) -> [u8; 8] {
     let mut layout = [0u8; 17];
@@ -168,8 +170,9 @@ pub fn span_id(id: MessageId, hop: HopKind) -> [u8; 8] {
     xxh3_64(&layout).max(1).to_be_bytes()
 }
 
-/// The id of the span of one leg of a message's way between shards: a bare name takes it by way of the
-/// name's home. A leg is a place in a channel of its source, the same at every resend.
+/// Returns the span id for one leg of a message between shards. A message to a bare name has several legs, because it
+/// passes through the name's home shard. A leg is identified by its source shard and channel sequence number, which
+/// stay the same on every resend.
 #[must_use]
 pub fn leg_span_id(id: MessageId, hop: HopKind, source: ShardId, number: u64) -> [u8; 8] {
     let mut layout = [0u8; 29];
@@ -235,7 +238,7 @@ impl FromStr for TraceContext {
 }
 
 impl TraceState {
-    /// Takes a header's value; refuses what is empty, too long, or not printable ASCII.
+    /// Validates a header value. Rejects one that is empty, too long or not printable ASCII.
     pub fn new(text: &str) -> Result<Self, TraceError> {
         let text = text.trim_matches([' ', '\t']);
         let printable = text.bytes().all(|byte| (0x20..0x7f).contains(&byte));
@@ -245,7 +248,7 @@ impl TraceState {
         Ok(Self(text.into()))
     }
 
-    /// The header's value.
+    /// Returns the header value.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0

@@ -1,10 +1,8 @@
-//! Measures one shard of real workers on the store on disk: what a message costs as workers, messages to
-//! one worker and waiting messages grow, what the hash of the state costs, memory, files, opening.
+//! Benchmarks one shard of script workers on the disk store: the cost per message as workers, history and mailboxes
+//! grow, and state hashing, memory, file size and time to open. Excludes the raft log, replication and HTTP, which
+//! `troupe bench` covers.
 //!
-//! Before it: a person with a question about growth, who gives a folder on the disk in question.
-//! After it: tables on standard output. Leaves to others: the log, other nodes, HTTP (`troupe bench`).
-//!
-//! `cargo run --release -p troupe-cluster-store --example shard_bench -- [FOLDER] [WORKERS…]`
+//! `cargo run --release -p troupe-cluster-store --example shard_bench -- [DIRECTORY] [WORKERS…]`
 
 #![allow(clippy::unwrap_used)]
 
@@ -22,17 +20,17 @@ use transport::{
     Stamp,
 };
 
-/// A counter, and a worker that takes no message for a long time.
+/// A counter, and a worker that never accepts a message.
 const SCRIPT: &str = "
 export const Counter = act(self => withState(() => 0, count => whileLoop(() =>
   waitFor(m => true, m => modifyState(count, computeState([m], m => n => n + m))))), { daemon: true, key: m => 'a' });
 export const Busy = act(self => whileLoop(() => delay(1000000000)), { daemon: true, key: m => 'a' });
 ";
-/// Messages that share an entry.
+/// Messages per entry.
 const BATCH: u64 = 64;
-/// Messages to workers that are there, for each number of workers.
+/// Messages to existing workers, for each worker count.
 const AGAIN: u64 = 50_000;
-/// Memory for decoded workers: what one of 16 shards has of a node's 256 MiB.
+/// Cache for decoded workers: one of 16 shards' share of a node's 256 MiB.
 const WORKER_BYTES: usize = 16 << 20;
 
 struct Bench {
@@ -59,7 +57,7 @@ fn main() -> anyhow::Result<()> {
     waiting(&folder.path().join("waiting"))
 }
 
-/// More and more workers.
+/// Measures a growing number of workers.
 fn workers(folder: &Path, numbers: &[u64]) -> anyhow::Result<()> {
     println!(
         "workers  new us  again us  hash us  memory MiB  decoded MiB  files MiB  opens ms  memory then"
@@ -90,7 +88,7 @@ fn workers(folder: &Path, numbers: &[u64]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// More and more messages to one worker.
+/// Measures a growing number of messages to one worker.
 fn messages(folder: &Path, numbers: &[u64]) -> anyhow::Result<()> {
     println!("messages to one  us each  kept steps  memory MiB  files MiB");
     let mut bench = Bench::open(folder)?;
@@ -100,7 +98,7 @@ fn messages(folder: &Path, numbers: &[u64]) -> anyhow::Result<()> {
         let took = bench.add((sent..number).map(|_| 0))?;
         bench.flush()?;
         let view = query::instance(bench.shard().store(), &address("Counter", 0))?;
-        let view = view.ok_or_else(|| anyhow::anyhow!("the counter is not there"))?;
+        let view = view.ok_or_else(|| anyhow::anyhow!("the counter does not exist"))?;
         println!(
             "{number:15} {:8.1} {:11} {:11.0} {:10.0}",
             each(took, number - sent),
@@ -113,9 +111,9 @@ fn messages(folder: &Path, numbers: &[u64]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// As many as the door lets wait.
+/// Measures a growing mailbox, up to the gateway's limit.
 fn waiting(folder: &Path) -> anyhow::Result<()> {
-    println!("messages that wait  us each  memory MiB");
+    println!("   queued messages  us each  memory MiB");
     let mut bench = Bench::open(folder)?;
     bench.deploy()?;
     let mut sent = 0;
@@ -154,10 +152,10 @@ impl Bench {
     fn shard(&mut self) -> &mut Shard {
         self.shard
             .as_mut()
-            .expect("a shard is only away while it is opened again")
+            .expect("the shard is only absent while reopening")
     }
 
-    /// Drops it as a crash does, and opens it again.
+    /// Drops the shard without flushing, as in a crash, and reopens it.
     fn reopen(mut self) -> anyhow::Result<(Bench, Duration)> {
         let (folder, sequence) = (self.folder.clone(), self.sequence);
         self.shard = None;
@@ -171,7 +169,7 @@ impl Bench {
         Ok(self.shard().store_mut().flush()?)
     }
 
-    /// The median of a few hashes of the state, each after a message.
+    /// Returns the median time of nine state hashes.
     fn hash(&mut self) -> Duration {
         let mut took: Vec<Duration> = (0..9)
             .map(|_| {
@@ -207,7 +205,7 @@ impl Bench {
         self.send(counters.map(|counter| address("Counter", counter)))
     }
 
-    /// Sends to each of these. Returns the CPU time of the whole process, also of what writes the state.
+    /// Sends one message to each target. Returns the CPU time of the whole process, including the store's writer.
     fn send(&mut self, targets: impl Iterator<Item = Address>) -> anyhow::Result<Duration> {
         let before = cpu_time();
         let one = Body::from_data(vm::Data::from_json("1", &vm::Limits::default()).unwrap());
@@ -247,7 +245,7 @@ impl Bench {
         })
     }
 
-    /// One entry, as one unit.
+    /// Applies one entry as one unit.
     fn apply(&mut self, commands: Vec<Command>) -> anyhow::Result<Vec<Outcome>> {
         self.index += 1;
         let index = self.index;
@@ -255,7 +253,7 @@ impl Bench {
             time_ms: index,
             entropy: [3; 16],
         };
-        // What the store may hold back is bounded by whoever proposes.
+        // The proposer is responsible for limiting unflushed data.
         while self.stores.unflushed_bytes() > 64 << 20 {
             std::thread::sleep(Duration::from_millis(1));
         }

@@ -1,10 +1,7 @@
-//! Measures the store on disk: commits with the writer thread, CPU, written bytes, opening also
-//! after a kill, memory.
+//! Benchmarks the disk store: commit throughput, CPU time, bytes written, memory, and the time to open, including after
+//! a kill. CPU, memory and I/O figures come from `/proc` and are 0 on other systems than Linux.
 //!
-//! Before it: a person with a question about speed, who gives a folder on the disk in question.
-//! After it: a table on standard output. Leaves to others: what a shard does with the store.
-//!
-//! `cargo run --release -p troupe-cluster-store --example store_bench -- [FOLDER] [UNITS]`
+//! `cargo run --release -p troupe-cluster-store --example store_bench -- [DIRECTORY] [UNITS]`
 
 #![allow(clippy::unwrap_used)]
 
@@ -23,7 +20,7 @@ use cluster_store::{DiskSettings, DiskStores};
 const GROUPS: u32 = 16;
 const VALUE_BYTES: usize = 200;
 
-/// What one part of the measurement took.
+/// A stopwatch for wall time and CPU time.
 struct Lap {
     begun: Instant,
     cpu: Duration,
@@ -62,7 +59,7 @@ fn main() -> anyhow::Result<()> {
         .next()
         .map_or(Ok(1_000_000), |units| units.parse())?;
     println!(
-        "folder {}, {units} units of one put, values of {VALUE_BYTES} bytes",
+        "directory {}, {units} units of one put, values of {VALUE_BYTES} bytes",
         folder.path().display()
     );
 
@@ -89,7 +86,7 @@ fn main() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A node with nothing to do.
+/// Measures an idle node.
 fn idle(folder: &Path) -> anyhow::Result<()> {
     let before = resident_kib();
     let begun = Instant::now();
@@ -120,7 +117,7 @@ fn idle(folder: &Path) -> anyhow::Result<()> {
     open(folder, "with 17 groups of one key")
 }
 
-/// Opens in a process of its own, so that the memory is that of a fresh start.
+/// Opens the stores in a new process, to measure the memory of a fresh start.
 fn open(folder: &Path, what: &str) -> anyhow::Result<()> {
     print!("open {what}: ");
     std::io::stdout().flush()?;
@@ -139,20 +136,23 @@ fn open_here(folder: &Path) -> anyhow::Result<()> {
     }
     let (took, cpu) = lap.end();
     println!(
-        "{took:.1?}, {cpu:.1?} of CPU, {} KiB resident, {units} units there",
+        "{took:.1?}, {cpu:.1?} of CPU, {} KiB resident, {units} units found",
         resident_kib()
     );
     Ok(())
 }
 
-/// Lets a process write so many MiB as messages do, kills it with SIGKILL, and opens what it left.
+/// Lets a child process write `mebibytes` of messages, kills it with SIGKILL, and opens its files.
 fn killed(folder: &Path, mebibytes: u64) -> anyhow::Result<()> {
     let mut child = std::process::Command::new(std::env::current_exe()?)
         .args([OsStr::new("--messages"), folder.as_os_str()])
         .arg(mebibytes.to_string())
         .stdout(Stdio::piped())
         .spawn()?;
-    let stdout = child.stdout.take().context("the child has an output")?;
+    let stdout = child
+        .stdout
+        .take()
+        .context("the child has no standard output")?;
     let mut line = String::new();
     BufReader::new(stdout).read_line(&mut line)?;
     child.kill()?;
@@ -161,8 +161,7 @@ fn killed(folder: &Path, mebibytes: u64) -> anyhow::Result<()> {
     open(folder, "after a kill")
 }
 
-/// A message rewrites the state of one of many workers and adds to the history. Waits where the
-/// disk falls behind, as a node does that bounds its memory.
+/// Each message rewrites the state of one worker and appends to history. Like a node, waits if the disk falls behind.
 fn messages_until_killed(folder: &Path, mebibytes: u64) -> anyhow::Result<()> {
     const WORKERS: u64 = 10_000;
     const UNFLUSHED_BYTES_MAX: u64 = 16 << 20;
@@ -190,7 +189,8 @@ fn messages_until_killed(folder: &Path, mebibytes: u64) -> anyhow::Result<()> {
     let (took, cpu) = lap.end();
     let each = |total: f64| total / (2 * units.max(1)) as f64;
     println!(
-        "{units} messages of {mebibytes} MiB in {took:.1?}: {:.2} us of CPU and {:.0} of {:.0} bytes written a change",
+        "{units} messages of {mebibytes} MiB in {took:.1?}: {:.2} us of CPU and {:.0} of {:.0} bytes written per \
+         change",
         each(cpu.as_secs_f64() * 1e6),
         each((written_bytes() - written) as f64),
         each(bytes as f64),
@@ -234,7 +234,7 @@ fn write(folder: &Path, units: u64, what: &str, groups: u32, keys: u64) -> anyho
     let stats = stores.stats();
     println!("{what}:");
     println!(
-        "  {:.0} units/s visible, {:.0} units/s durable, {:.2} us of CPU a unit, slowest commit {slowest:.1?}",
+        "  {:.0} units/s visible, {:.0} units/s durable, {:.2} us of CPU per unit, slowest commit {slowest:.1?}",
         units as f64 / visible.as_secs_f64(),
         units as f64 / durable.as_secs_f64(),
         cpu.as_secs_f64() * 1e6 / units as f64,
@@ -247,7 +247,7 @@ fn write(folder: &Path, units: u64, what: &str, groups: u32, keys: u64) -> anyho
         most_unflushed / 1024
     );
     println!(
-        "  {:.0} bytes written a unit, {} KiB on disk, {} KiB resident",
+        "  {:.0} bytes written per unit, {} KiB on disk, {} KiB resident",
         (written_bytes() - written) as f64 / units as f64,
         stats.disk_bytes / 1024,
         resident_kib()
@@ -268,7 +268,10 @@ fn read(folder: &Path, units: u64) -> anyhow::Result<()> {
     let lap = Lap::begin();
     for _ in 0..20_000 {
         let found = store.scan(key_of(random.below(units)).as_bytes(), None, 1)?;
-        anyhow::ensure!(!found.is_empty(), "nothing above a key that is there");
+        anyhow::ensure!(
+            !found.is_empty(),
+            "a scan from an existing key found nothing"
+        );
     }
     let scans = lap.end().0;
     let lap = Lap::begin();
@@ -307,7 +310,7 @@ fn key_of(number: u64) -> String {
     format!("{number:016x}")
 }
 
-/// Bytes that do not compress.
+/// Returns incompressible bytes.
 fn value(random: &mut Random) -> Bytes {
     let words = (0..VALUE_BYTES / 8).flat_map(|_| random.below(u64::MAX).to_le_bytes());
     words.collect()
@@ -322,7 +325,7 @@ fn cpu_time() -> Duration {
     Duration::from_millis(ticks * 10)
 }
 
-/// Bytes that this process has had written to disks.
+/// Returns the bytes that this process has written to storage.
 fn written_bytes() -> u64 {
     let counts = std::fs::read_to_string("/proc/self/io").unwrap_or_default();
     let line = counts.lines().find(|line| line.starts_with("write_bytes:"));

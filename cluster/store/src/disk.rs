@@ -1,9 +1,8 @@
-//! The state stores of a node on disk: one fjall database, one keyspace per group.
+//! The on-disk state stores of a node: one fjall database with one keyspace per group.
 //!
-//! Before it: `node`, which opens the folder, and raft, which opens the groups. After it: fjall.
-//! Guarantees: commits go to memory and never wait; one writer thread makes them durable in order,
-//! each group's units and their last index in one table, without a journal; a start finds a prefix
-//! of them and has nothing to replay. Leaves to others: replaying what was not flushed, from the log.
+//! Commits go to memory and never wait. One writer thread makes them durable in order, writing a group's units and
+//! their last index as one table, without a journal. After a restart the store holds a prefix of the units, and raft
+//! replays the rest from its log.
 
 mod checksums;
 mod damage;
@@ -11,6 +10,7 @@ mod engine;
 mod group;
 mod key;
 mod read;
+mod reader;
 mod record;
 mod replace;
 mod scrub;
@@ -34,26 +34,26 @@ use group::Group;
 use record::{RECORDS, Record, STARTED, index_of, keyspace_name, record_group, record_key};
 use store::DiskStore;
 
-/// The file in the folder that says that a merge failed on a damaged table.
+/// The marker file that is written when a merge fails on a damaged table.
 const DAMAGE_MARKER: &str = "damaged";
 
-/// The stores of one node. Clones are the same node; it ends with its last clone and store, without
-/// flushing: call [`StateStore::flush`] on each store first.
+/// The stores of one node. Clones share them. Dropping the last clone and store shuts down without flushing, so call
+/// [`StateStore::flush`] on each store first.
 #[derive(Clone)]
 pub struct DiskStores {
     running: Arc<Running>,
 }
 
-/// What the stores of a node have done since they were opened, and how far the disk is behind.
+/// Write counters since the stores were opened, and current sizes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DiskStats {
-    /// Times that the units of a group were written, each time as a table.
+    /// Tables written. Each holds the pending units of one group.
     pub writes: u64,
-    /// Keys put or deleted in them.
+    /// Keys put or deleted in those tables.
     pub changes: u64,
-    /// Bytes of keys and values in them.
+    /// Bytes of keys and values in those tables.
     pub bytes: u64,
-    /// Times that a group was left out of a round because too many of its tables were unmerged.
+    /// Times that a round skipped a group because it had too many unmerged tables.
     pub postponed: u64,
     /// Bytes that are committed but not durable.
     pub unflushed_bytes: u64,
@@ -70,13 +70,12 @@ struct Running {
 }
 
 impl DiskStores {
-    /// Opens the stores in `folder`, which is created where it is not there. Reads the end of each
-    /// table, and nothing of what they hold.
+    /// Opens the stores in `directory`, creating it if necessary. Reads only the trailer of each table, not its data.
     ///
     /// # Errors
     ///
-    /// `Io` where the folder cannot be opened or another process has it open, `Corrupt` where a
-    /// group's record cannot be read, `Unreadable` if the folder is damaged.
+    /// `Io` if the directory cannot be opened or another process has it open, `Corrupt` if a group's record cannot be
+    /// read, `Unreadable` if the directory is damaged.
     pub fn open(folder: &Path, settings: DiskSettings) -> Result<Self, StoreError> {
         let settings = settings.bounded();
         let database = Database::builder(folder)
@@ -85,7 +84,7 @@ impl DiskStores {
             .max_cached_files(Some(settings.open_files))
             .manual_journal_persist(true)
             .open()
-            .map_err(|error| open_error("open its folder", &error))?;
+            .map_err(|error| open_error("open its directory", &error))?;
         let records = database
             .keyspace(RECORDS, || {
                 KeyspaceCreateOptions::default().manual_journal_persist(true)
@@ -99,7 +98,7 @@ impl DiskStores {
         ));
         engine
             .number_above_all()
-            .map_err(|error| io_error("begin its numbers", &error))?;
+            .map_err(|error| io_error("advance its sequence number", &error))?;
         sweep(&engine)?;
         let thread = Arc::clone(&engine);
         let (stop, stopped) = mpsc::channel();
@@ -115,12 +114,12 @@ impl DiskStores {
         })
     }
 
-    /// Like [`DiskStores::open`], for a node whose state other nodes can send again: a damaged folder is renamed to
-    /// `NAME.damaged`, replacing an earlier one, and the stores start empty.
+    /// Like [`DiskStores::open`], but renames a damaged directory to `NAME.damaged`, replacing an earlier one, and
+    /// starts empty. For nodes whose state other nodes can send again.
     ///
     /// # Errors
     ///
-    /// As for `open`, and `Io` if the damaged folder cannot be renamed.
+    /// Those of `open`, and `Io` if the damaged directory cannot be renamed.
     pub fn open_or_replace(folder: &Path, settings: DiskSettings) -> Result<Self, StoreError> {
         let reason = match std::fs::read_to_string(folder.join(DAMAGE_MARKER)) {
             Ok(reason) => reason.into(),
@@ -132,7 +131,7 @@ impl DiskStores {
         let kept = Self::damaged_folder(folder);
         tracing::error!(
             code = "E-store-corrupt", %reason, kept = %kept.display(),
-            "the state folder is damaged; it is set aside, and the replicas are rebuilt"
+            "state directory is damaged; moving it aside and rebuilding the replicas"
         );
         let removed = match kept.exists() {
             true => std::fs::remove_dir_all(&kept),
@@ -140,19 +139,19 @@ impl DiskStores {
         };
         let renamed = removed.and_then(|()| std::fs::rename(folder, &kept));
         renamed.map_err(|error| StoreError::Io {
-            what: "set its damaged folder aside",
+            what: "move its damaged directory aside",
             reason: error.to_string().into(),
         })?;
         Self::open(folder, settings)
     }
 
-    /// Where [`DiskStores::open_or_replace`] keeps a damaged `folder`.
+    /// Returns the path to which [`DiskStores::open_or_replace`] moves a damaged directory.
     #[must_use]
     pub fn damaged_folder(folder: &Path) -> PathBuf {
         folder.with_extension("damaged")
     }
 
-    /// Counters and sizes, for metrics.
+    /// Returns counters and sizes for metrics.
     pub fn stats(&self) -> DiskStats {
         let engine = &self.running.engine;
         let counters = &engine.counters;
@@ -259,7 +258,7 @@ impl StoreProvider for DiskStores {
         let engine = &self.running.engine;
         match engine.check() {
             Ok(()) => engine.unflushed.load(Ordering::Relaxed),
-            // It takes nothing any more, and nobody should wait for it.
+            // A failed store will never flush, so callers must not wait for it.
             Err(_) => 0,
         }
     }
@@ -290,8 +289,7 @@ impl Drop for Running {
     }
 }
 
-/// Removes the keyspaces that no record names: what a crash left of a new group, a replacement or
-/// a removal.
+/// Removes keyspaces that no record names. A crash can leave them behind while a group is created, replaced or removed.
 fn sweep(engine: &Engine) -> Result<(), StoreError> {
     let named: BTreeSet<String> = all_records(engine)?
         .into_iter()
@@ -335,7 +333,7 @@ fn record_of(engine: &Engine, group: GroupId) -> Result<Option<Record>, StoreErr
     bytes.map(|bytes| Record::decode(group, &bytes)).transpose()
 }
 
-/// Removes the keyspace that a record named, unless its files are missing already.
+/// Removes the keyspace that a record named, if it still exists.
 fn discard(engine: &Engine, group: GroupId, record: Record) -> Result<(), StoreError> {
     let name = keyspace_name(group, record.generation);
     if engine.database.keyspace_exists(&name) {
@@ -352,7 +350,7 @@ fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> Result<JoinHandle<(
     })
 }
 
-/// The keyspace that a record names.
+/// Opens the keyspace that a record names.
 fn existing(engine: &Engine, group: GroupId, record: Record) -> Result<Keyspace, StoreError> {
     let name = keyspace_name(group, record.generation);
     if !engine.database.keyspace_exists(&name) {

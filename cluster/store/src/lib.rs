@@ -1,7 +1,6 @@
-//! Adapters of the state store port: fjall on disk, and (from `cluster`) the model in memory.
+//! Implementations of the `StateStore` port: on disk with fjall, and in memory (re-exported from `cluster`).
 //!
-//! Before it: `Shard::apply`, which writes through the port. After it: the file system. Guarantees:
-//! what the port promises, shown by the port's conformance suite. Never sees raft.
+//! Both pass the port's conformance suite. This crate does not depend on raft.
 
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used))]

@@ -1,52 +1,47 @@
-//! Every limit of the stores on disk: name, unit, default and why.
-//!
-//! Before it: the node's configuration, or a test that shrinks them. After it: [`crate::disk`].
-//! Leaves to others: limits of a single key or value, which stand with the port.
+//! Settings and limits of the disk stores, with their defaults and reasons. The port defines the limits of keys and
+//! values.
 
 use std::time::Duration;
 
 const MIB: u64 = 1024 * 1024;
 
-/// Threads that merge tables. 1, and not a setting: with several, the engine's first one spins while
-/// another merges, and a wish to merge that comes in the middle of a merge is forgotten, so that
-/// a group whose tables wait for it would wait forever.
+/// Threads that merge tables. Fixed at 1: with several, fjall's first thread spins while another merges, and a merge
+/// request that arrives during a merge is lost, so a postponed group would wait forever.
 pub(crate) const MERGING_THREADS: usize = 1;
 
-/// Bytes that the scrubber reads in a second, at most. 32 MiB: a small part of what a disk delivers, and 100 GiB are
-/// verified within an hour.
+/// Maximum read rate of the scrubber. 32 MiB/s is a small share of a disk's bandwidth and verifies 100 GiB within an
+/// hour.
 pub(crate) const SCRUB_BYTES_PER_SECOND: u64 = 32 * MIB;
 
 /// Settings of the stores of one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiskSettings {
-    /// Block cache of the node in bytes. 8 MiB: hot workers are in memory already, and an idle node
-    /// has to stay small.
+    /// Size of the node's block cache in bytes. Default 8 MiB: active workers are already in memory, and an idle node
+    /// must stay small.
     pub cache_bytes: u64,
-    /// Longest time that a unit waits to become durable. 5 s: a quiet group has little to replay,
-    /// each table costs some seven flushes, and what a busy worker writes again and again is written
-    /// once.
+    /// Maximum time until a unit is durable. Default 5 s: a quiet group has little to replay, each table costs about
+    /// seven flushes, and a value that is overwritten repeatedly is written once.
     pub flush_interval: Duration,
-    /// Bytes of the units of all groups that wait, also of what later units wrote again, at which
-    /// the largest groups are written. 8 MiB: some 24,000 messages, which a start applies again in
-    /// half a second. With 4 MiB a ring on one node made 29,000 hops a second, with 8 MiB 37,000.
+    /// Pending bytes of all groups, including overwritten values, at which the largest groups are written. Default 8
+    /// MiB: about 24,000 messages, which a restart replays in half a second. A ring benchmark on one node made 29,000
+    /// hops per second with 4 MiB and 37,000 with 8 MiB.
     pub flush_bytes: u64,
-    /// Unmerged tables of a group at which they are merged. 12: they are small where many groups are
-    /// busy, and each merge writes again what it meets.
+    /// Number of unmerged tables of a group that triggers a merge. Default 12: tables are small if many groups are
+    /// busy, and each merge rewrites the tables that it overlaps.
     pub merged_tables: u8,
-    /// Size in bytes of merged tables. 8 MiB: a merge takes whole tables, and the first level holds
-    /// `merged_tables` of them, which bounds how much a merge of new tables writes again.
+    /// Size of merged tables in bytes. Default 8 MiB: merges take whole tables and the first level holds
+    /// `merged_tables` of them, so this bounds how much a merge of new tables rewrites.
     pub table_bytes: u64,
-    /// Unmerged tables of one group at which it gets no more until they are merged. 32: a read looks
-    /// into each of them.
+    /// Number of unmerged tables at which writes of a group are postponed. Default 32: a read checks each of them.
     pub unmerged_tables_max: usize,
-    /// Open table files that are kept. 256: of the usual 1024 of a process, the log and connections
-    /// need the rest.
+    /// Maximum number of cached open table files. Default 256: the log and connections need the rest of the usual 1,024
+    /// descriptors.
     pub open_files: usize,
-    /// How soon a group that was left out is tried again.
+    /// Delay before a postponed group is retried.
     pub retry_interval: Duration,
-    /// How often the scrubber looks for groups that are due. 3 s: a node has started by then.
+    /// How often the scrubber looks for groups that are due. Default 3 s, by which time a node has started.
     pub scrub_delay: Duration,
-    /// How long after a check of its files a group is due again. 6 h.
+    /// Time between two checks of a group's files. Default 6 h.
     pub scrub_interval: Duration,
 }
 
@@ -68,7 +63,7 @@ impl Default for DiskSettings {
 }
 
 impl DiskSettings {
-    /// Tiny limits, so that tests meet every one of them.
+    /// Returns tiny limits, so that tests reach all of them.
     pub fn tiny() -> Self {
         Self {
             cache_bytes: 64 * 1024,
@@ -84,7 +79,7 @@ impl DiskSettings {
         }
     }
 
-    /// The nearest settings that the engine takes.
+    /// Clamps the settings to values that fjall accepts.
     pub(crate) fn bounded(mut self) -> Self {
         self.open_files = self.open_files.max(10);
         self.merged_tables = self.merged_tables.max(2);

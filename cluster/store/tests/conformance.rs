@@ -1,4 +1,4 @@
-//! The stores on disk under the suite of the port, with usual and with tiny limits.
+//! Runs the store conformance suite on disk, with default and with tiny limits.
 
 #![allow(clippy::unwrap_used)]
 
@@ -30,7 +30,7 @@ impl Subject for Disk {
         self.stores.as_ref().unwrap()
     }
 
-    /// Ends the node without a flush. A crash of the whole process is in `crash.rs`.
+    /// Shuts down without a flush. `crash.rs` tests crashes of the whole process.
     fn crash(&mut self, open: Vec<Box<dyn StateStore>>, _seed: u64) {
         drop(open);
         self.stores = None;

@@ -1,5 +1,5 @@
-//! Crashes of a whole process: this test starts itself as a child that writes and aborts or is
-//! killed, and then reads what the child left. Also tears files, as a loss of power can.
+//! Tests recovery from crashes. The test binary runs itself as a child that writes until it aborts or is killed, then
+//! checks the files. Other tests truncate files as a power loss can.
 
 #![allow(clippy::unwrap_used)]
 
@@ -15,7 +15,7 @@ use cluster::store::{GroupId, StateStore, StoreProvider};
 use cluster_store::{DiskSettings, DiskStores};
 use tempfile::TempDir;
 
-/// Names the folder for the child; without it the child's test does nothing.
+/// The child's directory. Without this variable the child tests do nothing.
 const FOLDER: &str = "STORE_CRASH_FOLDER";
 /// The seed for the child.
 const SEED: &str = "STORE_CRASH_SEED";
@@ -25,7 +25,7 @@ fn open(folder: &Path) -> DiskStores {
     DiskStores::open(folder, DiskSettings::tiny()).unwrap()
 }
 
-/// Unit `index` sets one of 64 keys and a counter; every seventh takes a key away.
+/// Unit `index` sets one of 64 keys and a counter. Every seventh also deletes a key.
 fn write_unit(store: &mut dyn StateStore, index: u64) {
     let value = Bytes::from(vec![(index % 251) as u8; (index % 300) as usize]);
     store.put(&key_of(index), value);
@@ -40,7 +40,7 @@ fn key_of(index: u64) -> Vec<u8> {
     format!("key {:02}", index * 31 % 64).into_bytes()
 }
 
-/// Checks that a group holds what its units up to its index leave; returns the index.
+/// Checks that a group holds exactly the result of its units up to its index, and returns the index.
 fn check_group(stores: &DiskStores, group: GroupId) -> u64 {
     let store = stores.open(group).unwrap();
     let index = store.committed();
@@ -55,8 +55,8 @@ fn check_group(stores: &DiskStores, group: GroupId) -> u64 {
     index
 }
 
-/// What the child does: goes on with each group where it is, notes in a file what is flushed, and
-/// aborts after a number of units that the seed chooses.
+/// Child process: continues writing each group, records flushed indexes in files, and aborts after a random number of
+/// units.
 #[test]
 fn child_writes_until_it_aborts() {
     let Some(folder) = std::env::var_os(FOLDER) else {
@@ -97,7 +97,7 @@ fn run_child(folder: &Path, seed: u64) {
     let status = child("child_writes_until_it_aborts", folder, seed)
         .status()
         .unwrap();
-    assert!(!status.success(), "the child ends by its abort");
+    assert!(!status.success(), "the child aborts");
     assert_eq!(
         status.code(),
         None,
@@ -137,7 +137,7 @@ fn an_aborted_process_leaves_a_prefix_of_its_units() {
     assert!(written > 0, "the children wrote");
 }
 
-/// Limits with which the writer is nearly always in the middle of a table, and nothing is merged.
+/// Returns settings with which the writer is nearly always writing a table and nothing is merged.
 fn always_writing() -> DiskSettings {
     DiskSettings {
         flush_bytes: 64 * 1024,
@@ -147,7 +147,7 @@ fn always_writing() -> DiskSettings {
     }
 }
 
-/// What the child does that is killed: writes without end, noting what is flushed.
+/// Child process: writes until it is killed, recording flushed indexes in files.
 #[test]
 fn child_writes_until_it_is_killed() {
     let (Some(folder), Ok(seed)) = (std::env::var_os(FOLDER), std::env::var(SEED)) else {
@@ -169,7 +169,7 @@ fn child_writes_until_it_is_killed() {
         if flushed > noted[group] {
             noted[group] = flushed;
             let note = folder.join(format!("flushed-{group}"));
-            // Whole or not at all, wherever the kill comes.
+            // Rename, so that a kill cannot leave a partial file.
             let new = folder.join("new-note");
             std::fs::write(&new, flushed.to_string()).unwrap();
             std::fs::rename(new, note).unwrap();
@@ -180,8 +180,8 @@ fn child_writes_until_it_is_killed() {
     }
 }
 
-/// Removes what no list of tables names, as each start does, and counts it. Without merges these are
-/// tables that a kill left unfinished.
+/// Removes and counts the tables that no table list names, as each start does. Without merges, these are tables that a
+/// kill left unfinished.
 fn remove_unfinished_tables(state: &Path) -> usize {
     let tables = || -> BTreeSet<PathBuf> {
         let keyspaces = std::fs::read_dir(state.join("keyspaces")).unwrap();
@@ -237,10 +237,10 @@ fn a_process_that_is_killed_in_the_middle_of_a_table_leaves_a_prefix_of_its_unit
         }
     }
     println!("{written} units at most in a group, {unfinished} tables unfinished");
-    assert!(unfinished > 0, "some kill came in the middle of a table");
+    assert!(unfinished > 0, "at least one kill interrupted a table");
 }
 
-/// Cuts the journal, which says where a group's content is, while the second group comes to it.
+/// Truncates the journal within the entry that records the second group.
 #[test]
 fn a_torn_journal_leaves_the_groups_before() {
     let mut random = Random::new(seed());
@@ -275,7 +275,7 @@ fn a_torn_journal_leaves_the_groups_before() {
     assert_eq!(Vec::from_iter(seen), [(false, 0), (true, 1)]);
 }
 
-/// What a loss of power can leave of a table and of the list that would name it.
+/// Simulates a power loss that truncates a new table and the list that would name it.
 #[test]
 fn a_torn_table_that_no_list_names_is_as_if_it_were_not_there() {
     let folder = TempDir::new().unwrap();
@@ -302,7 +302,7 @@ fn a_torn_table_that_no_list_names_is_as_if_it_were_not_there() {
     }
 }
 
-/// The highest number of the files that are named by a prefix and a number.
+/// Returns the highest number among the files named `prefix` plus a number.
 fn newest(folder: &Path, prefix: &str) -> u64 {
     let names = std::fs::read_dir(folder).unwrap();
     let names = names.map(|entry| entry.unwrap().file_name().into_string().unwrap());
@@ -320,7 +320,7 @@ fn journal(folder: &Path) -> PathBuf {
     journals.remove(0)
 }
 
-/// The journal's bytes without the zeros that it was preallocated with.
+/// Returns the journal's length without its preallocated zeros.
 fn journal_length(journal: &Path) -> u64 {
     let bytes = std::fs::read(journal).unwrap();
     bytes.iter().rposition(|byte| *byte != 0).unwrap() as u64 + 1

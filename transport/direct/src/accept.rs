@@ -1,7 +1,7 @@
-//! Connections that other nodes make: what they ask is handed to the subscriptions of this node.
-//! Before it: TCP. After it: `routes`; answers go back the way the question came.
-//! Guarantees: who does not greet in time or with the token is let go; requests of one connection are handed
-//! over in order. Leaves to others: answering.
+//! Accepts connections from other nodes and delivers their requests to local subscriptions.
+//!
+//! A peer that does not complete the handshake in time is disconnected. The requests of a connection are delivered in
+//! order, and replies return over the same connection.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,23 +16,23 @@ use crate::connection::Connection;
 use crate::frame::{Content, Frame};
 use crate::lane::Lane;
 use crate::limits::{CONNECT_DEADLINE, GREETINGS};
-use crate::node::Shared;
+use crate::shared::Shared;
 
-/// First token of the subjects that lead back over a connection: `_DIRECT.CONNECTION.NUMBER`.
+/// First token of the reply subjects that address a connection: `_DIRECT.CONNECTION.NUMBER`.
 const REPLY: &str = "_DIRECT";
 
-/// Tells the connections of this process apart.
+/// The next connection number, unique within the process.
 static CONNECTIONS: AtomicU64 = AtomicU64::new(1);
 
-/// Takes connections until the node goes.
+/// Accepts connections until the node stops.
 pub(crate) async fn accept(shared: Arc<Shared>, listener: TcpListener) {
     let greetings = Arc::new(Semaphore::new(GREETINGS));
     loop {
         let stream = match listener.accept().await {
             Ok((stream, _)) => stream,
             Err(error) => {
-                // Too many open files, for one: others may close theirs.
-                tracing::warn!(%error, "a connection of another node was not accepted");
+                // Usually too many open files, which can resolve itself.
+                tracing::warn!(%error, "cannot accept a direct connection");
                 sleep(Duration::from_millis(100)).await;
                 continue;
             }
@@ -54,7 +54,7 @@ async fn serve(
     let (kind, halves) = match admitted {
         Ok(Ok(admitted)) => admitted,
         Ok(Err(error)) => {
-            tracing::debug!(%error, "a connection was not let in");
+            tracing::debug!(%error, "direct connection rejected");
             return;
         }
         Err(_) => return,
@@ -65,7 +65,7 @@ async fn serve(
     let (connection, queue) = Connection::new();
     lane.accepted().insert(number, Arc::clone(&connection));
     let take = |frame| take(lane, &connection, number, frame);
-    // Whoever made it makes it again.
+    // The peer that opened the connection reconnects.
     let _ = connection.run(halves, queue, take).await;
     lane.accepted().remove(&number);
 }
@@ -85,7 +85,7 @@ fn take(lane: &Lane, connection: &Arc<Connection>, number: u64, frame: Frame) {
         Frame::Word(content) => {
             lane.routes.deliver(&message(content, None));
         }
-        // Answers were taken before.
+        // `Connection::run` handles responses itself.
         Frame::Answer(..) | Frame::Nobody(_) => {}
     }
 }
@@ -99,7 +99,7 @@ fn message(content: Content, reply: Option<Subject>) -> BusMessage {
     }
 }
 
-/// The connection and the number of the request that a subject leads back to.
+/// Parses a direct reply subject into its connection, if still open, and request number.
 pub(crate) fn reply(lane: &Lane, subject: &Subject) -> Option<(Option<Arc<Connection>>, u64)> {
     let rest = subject.as_str().strip_prefix(REPLY)?.strip_prefix('.')?;
     let (connection, request) = rest.split_once('.')?;

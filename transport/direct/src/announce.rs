@@ -1,7 +1,7 @@
-//! Nodes tell each other on the bus below where they are, and what to say when connecting.
-//! Before it: the bus below. After it: `book` and `dial`.
-//! Guarantees: a node that begins, moves or comes back is known to the others soon, and they to it; a word that
-//! was lost is said again. Leaves to others: connecting.
+//! Peer discovery: nodes publish their address and connection token on the underlying bus.
+//!
+//! A node announces itself when it starts, reconnects or gets a new id, and periodically in case an announcement was
+//! lost. The other nodes respond with their own announcements.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,25 +16,24 @@ use crate::book::Place;
 use crate::dial;
 use crate::handshake::Token;
 use crate::limits::ANNOUNCE_EVERY;
-use crate::node::Shared;
+use crate::shared::Shared;
 
-/// Bytes of one word.
+/// Maximum size of an announcement.
 const WORD_BYTES: usize = 16 * 1024;
 
-/// What a node says.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Word {
-    /// The ids under which it answers.
+    /// The node ids that it serves.
     nodes: Vec<NodeId>,
-    /// Where it listens.
+    /// Its listening address.
     address: String,
-    /// What it wants to be told.
+    /// The token that a connecting peer must present.
     token: Token,
-    /// Whether it wants to know where the others are.
+    /// Whether the other nodes should announce themselves in response.
     asks: bool,
 }
 
-/// Tells and hears, until the node goes.
+/// Publishes and receives announcements until the node stops.
 pub(crate) async fn announce(shared: Arc<Shared>, bus: Arc<dyn Bus>) {
     loop {
         let pattern = shared.subjects.peers().pattern();
@@ -59,7 +58,7 @@ pub(crate) async fn announce(shared: Arc<Shared>, bus: Arc<dyn Bus>) {
                 }
             }
             Err(transport::BusError::Closed) => return,
-            Err(error) => tracing::debug!(%error, "the addresses of other nodes are not heard yet"),
+            Err(error) => tracing::debug!(%error, "cannot subscribe to peer announcements yet"),
         }
         sleep(Duration::from_millis(200)).await;
     }
@@ -75,13 +74,13 @@ async fn tell(shared: &Shared, bus: &dyn Bus, asks: bool) {
     let payload: Bytes = match codec::encode(&word, WORD_BYTES) {
         Ok(payload) => payload,
         Err(error) => {
-            tracing::error!(%error, "this node's address cannot be told");
+            tracing::error!(%error, "cannot encode this node's announcement");
             return;
         }
     };
     let told = bus.publish(shared.subjects.peers(), Headers::new(), payload);
     if let Err(error) = told.await {
-        tracing::debug!(%error, "this node's address was not told");
+        tracing::debug!(%error, "cannot publish this node's announcement");
     }
 }
 
@@ -89,7 +88,7 @@ async fn hear(shared: &Arc<Shared>, bus: &dyn Bus, payload: &[u8]) {
     let word: Word = match codec::decode(payload, WORD_BYTES) {
         Ok(word) => word,
         Err(error) => {
-            tracing::debug!(%error, "the address of a node was not read");
+            tracing::debug!(%error, "cannot decode a peer announcement");
             return;
         }
     };

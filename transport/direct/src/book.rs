@@ -1,7 +1,4 @@
-//! Where the other nodes are: the last word of each about its address.
-//! Before it: `announce`, which hears it on the bus below. After it: `dial`.
-//! Guarantees: none but what was heard; a node that moved or began anew has only its latest address.
-//! Leaves to others: whether somebody is there.
+//! The most recently announced address of each peer.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -10,14 +7,14 @@ use transport::NodeId;
 
 use crate::handshake::Token;
 
-/// Where a node is, and what it wants to be told by whoever connects.
+/// The address of a node and the token needed to connect to it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Place {
     pub(crate) address: String,
     pub(crate) token: Token,
 }
 
-/// All places, and the ids of this node.
+/// The endpoints of all peers, and the ids of this node.
 #[derive(Default)]
 pub(crate) struct Book {
     places: Mutex<BTreeMap<NodeId, Place>>,
@@ -25,7 +22,7 @@ pub(crate) struct Book {
 }
 
 impl Book {
-    /// Notes where a node is; true where that is new.
+    /// Stores a peer's endpoint. Returns whether it changed.
     pub(crate) fn note(&self, node: NodeId, place: &Place) -> bool {
         if lock(&self.own).contains(&node) {
             return false;
@@ -34,23 +31,22 @@ impl Book {
         before.as_ref() != Some(place)
     }
 
-    /// Where a node is.
     pub(crate) fn find(&self, node: NodeId) -> Option<Place> {
         lock(&self.places).get(&node).cloned()
     }
 
-    /// The nodes whose place is known.
+    /// Returns the nodes with a known endpoint.
     pub(crate) fn nodes(&self) -> Vec<NodeId> {
         lock(&self.places).keys().copied().collect()
     }
 
-    /// Notes that this node answers under that id; true where that is new.
+    /// Registers an id of this node. Returns whether it is new.
     pub(crate) fn is_own(&self, node: NodeId) -> bool {
         lock(&self.places).remove(&node);
         lock(&self.own).insert(node)
     }
 
-    /// The ids under which this node answers.
+    /// Returns the ids of this node.
     pub(crate) fn own(&self) -> Vec<NodeId> {
         lock(&self.own).iter().copied().collect()
     }

@@ -1,8 +1,8 @@
-//! The `Bus` itself: what is for one node goes to it directly, everything else to the bus below.
-//! Before it: raft's network, a door, a pump. After it: `connection`, or the bus below.
-//! Guarantees: what `transport::conformance` checks. A request that was given to a connection is not tried
-//! again on the bus below, since it may have been handled.
-//! Leaves to others: which nodes there are (`announce`).
+//! The `Bus` implementation: requests for one node use a direct connection, and everything else uses the underlying
+//! bus.
+//!
+//! A request that was passed to a connection is never retried on the underlying bus, because it may have been
+//! processed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,9 +18,9 @@ use crate::accept;
 use crate::connection::{AskError, Connection};
 use crate::frame::{Content, Frame};
 use crate::lane::Lane;
-use crate::node::Shared;
+use crate::shared::Shared;
 
-/// One kind of traffic of a node, directly where it can be.
+/// The bus for one lane of a node. Uses direct connections if possible.
 pub struct DirectBus {
     shared: Arc<Shared>,
     lane: Arc<Lane>,
@@ -46,7 +46,7 @@ impl DirectBus {
         &self.lane
     }
 
-    /// The node that a subject belongs to.
+    /// Returns the node that a subject addresses.
     fn node_of(&self, subject: &str) -> Option<NodeId> {
         match self.shared.subjects.parse(subject) {
             Ok(Route::Node { node, .. } | Route::Raft { node, .. }) => Some(node),
@@ -54,7 +54,7 @@ impl DirectBus {
         }
     }
 
-    /// The connection that leads to who listens to a subject.
+    /// Returns the open connection to the node that a subject addresses.
     fn connection(&self, subject: &Subject) -> Option<Arc<Connection>> {
         self.lane.connection(self.node_of(subject.as_str())?)
     }
@@ -81,7 +81,7 @@ impl DirectBus {
         };
         if let Some((connection, request)) = accept::reply(&self.lane, &subject) {
             self.check(&headers, &payload)?;
-            // Who asked has gone with its connection, as an inbox goes with its client.
+            // If the connection has closed, drop the reply, as NATS does for a disconnected client.
             if let Some(connection) = connection {
                 let _ = connection.send(Frame::Answer(request, content)).await;
             }
@@ -89,7 +89,7 @@ impl DirectBus {
         }
         let told = self.below.publish(subject.clone(), headers, payload).await;
         if told == Err(BusError::Disconnected) && subject == self.shared.subjects.hello() {
-            // Nodes that are connected go on knowing of each other while the bus below is down.
+            // Connected nodes keep exchanging hellos while the underlying bus is down.
             let open = self.lane.open();
             for connection in &open {
                 let _ = connection.send(Frame::Word(content.clone())).await;
@@ -161,7 +161,7 @@ impl DirectBus {
             let message = listener.next().await?;
             Some((message, listener))
         });
-        // The end of the bus below is the end of this one.
+        // The subscription ends when the underlying one does.
         let below = below.map(Some).chain(stream::once(async { None }));
         let both = stream::select(below, direct.map(Some));
         let messages = both

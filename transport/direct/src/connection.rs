@@ -1,7 +1,7 @@
-//! One connection between two nodes: frames out, frames in, and the requests that wait for an answer.
-//! Before it: `bus` and `accept`. After it: TCP.
-//! Guarantees: frames go out in the order in which they were given; a request ends with its answer, at its
-//! deadline, or when the connection ends. Leaves to others: making it again (`dial`).
+//! A connection between two nodes: reads and writes frames, and matches replies to pending requests.
+//!
+//! Frames are written in the order in which they were queued. A request ends with its reply, at its deadline, or when
+//! the connection closes.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -17,22 +17,22 @@ use tokio::time::{Instant, timeout_at};
 use crate::frame::{self, Content, Frame};
 use crate::limits::{BATCH_FRAMES, BUFFER_BYTES, OUTGOING_FRAMES, SILENCE};
 
-/// The two halves of a stream of bytes.
+/// The read and write halves of a byte stream.
 pub(crate) struct Halves {
     pub(crate) reader: Box<dyn AsyncRead + Send + Unpin>,
     pub(crate) writer: Box<dyn AsyncWrite + Send + Unpin>,
 }
 
-/// Why a request brought no answer.
+/// The reason why a request got no reply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum AskError {
-    /// Nobody listens there.
+    /// The peer has no subscriber for the subject.
     Nobody,
-    /// Not in time.
+    /// The deadline passed.
     Deadline,
-    /// The connection has ended; whether the request was handled is not known.
+    /// The connection closed. The request may or may not have been processed.
     Ended,
-    /// The connection had ended before; nothing was sent.
+    /// The connection was already closed, and nothing was sent.
     Unsent,
 }
 
@@ -43,14 +43,14 @@ pub(crate) struct Connection {
     outgoing: mpsc::Sender<Frame>,
     next: AtomicU64,
     waiting: Mutex<BTreeMap<u64, Waiting>>,
-    /// When the last frame came, in milliseconds since `began`.
+    /// Arrival time of the last frame, in milliseconds since `opened`.
     heard_ms: AtomicU64,
     began: Instant,
     closed: AtomicBool,
     closing: Notify,
 }
 
-/// Takes the request out of those that wait, also where it is given up.
+/// Removes a pending request when dropped, including on cancellation.
 struct Ticket<'a> {
     connection: &'a Connection,
     number: u64,
@@ -63,7 +63,7 @@ impl Drop for Ticket<'_> {
 }
 
 impl Connection {
-    /// A connection, and what its writer takes.
+    /// Creates a connection and the queue that its writer consumes.
     pub(crate) fn new() -> (Arc<Connection>, mpsc::Receiver<Frame>) {
         let (outgoing, queue) = mpsc::channel(OUTGOING_FRAMES);
         let connection = Connection {
@@ -78,7 +78,7 @@ impl Connection {
         (Arc::new(connection), queue)
     }
 
-    /// Sends and does not wait for an answer.
+    /// Queues a frame without waiting for a reply.
     pub(crate) async fn send(&self, frame: Frame) -> Result<(), AskError> {
         if self.is_closed() {
             return Err(AskError::Unsent);
@@ -87,7 +87,7 @@ impl Connection {
         sent.map_err(|_| AskError::Unsent)
     }
 
-    /// Sends and waits for the answer.
+    /// Sends a request and waits for the reply.
     pub(crate) async fn ask(
         &self,
         content: Content,
@@ -95,7 +95,7 @@ impl Connection {
     ) -> Result<Content, AskError> {
         let until = Instant::now() + deadline;
         let number = self.next.fetch_add(1, Ordering::Relaxed);
-        let (answer, answered) = oneshot::channel();
+        let (answer, receiver) = oneshot::channel();
         self.waiting().insert(number, answer);
         let _ticket = Ticket {
             connection: self,
@@ -106,7 +106,7 @@ impl Connection {
             Ok(sent) => sent?,
             Err(_) => return Err(AskError::Deadline),
         }
-        match timeout_at(until, answered).await {
+        match timeout_at(until, receiver).await {
             Ok(Ok(answer)) => answer,
             Ok(Err(_)) => Err(AskError::Ended),
             Err(_) => {
@@ -116,7 +116,8 @@ impl Connection {
         }
     }
 
-    /// An answer did not come. Where nothing else came either, for long, the connection is given up.
+    /// Called after a timeout. Closes the connection if no frame at all has arrived for too long since the request was
+    /// sent.
     fn suspect(&self, asked_ms: u64) {
         let heard_ms = self.heard_ms.load(Ordering::Relaxed).max(asked_ms);
         if self.elapsed_ms().saturating_sub(heard_ms) >= SILENCE.as_millis() as u64 {
@@ -128,15 +129,15 @@ impl Connection {
         self.began.elapsed().as_millis() as u64
     }
 
-    /// Hands an answer to who waits for it. One that comes late is left out.
+    /// Passes a reply to its pending request. Late replies are dropped.
     fn answered(&self, number: u64, answer: Result<Content, AskError>) {
         if let Some(waiting) = self.waiting().remove(&number) {
-            // Whoever asked may have given up.
+            // The caller may have cancelled the request.
             let _ = waiting.send(answer);
         }
     }
 
-    /// Ends it. Whoever waits for an answer is told.
+    /// Closes the connection and fails all pending requests.
     pub(crate) fn close(&self) {
         self.closed.store(true, Ordering::Release);
         self.closing.notify_waiters();
@@ -152,8 +153,8 @@ impl Connection {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Carries frames both ways until the connection ends, and gives why. What is no answer goes to `take`,
-    /// in the order of arrival.
+    /// Transfers frames until the connection closes. Passes frames other than replies to `on_frame`, in order of
+    /// arrival.
     pub(crate) async fn run(
         &self,
         halves: Halves,

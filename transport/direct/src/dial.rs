@@ -1,7 +1,7 @@
-//! Connections to the other nodes, made when their address is heard and made again when they end.
-//! Before it: `announce`, which hears of addresses. After it: `connection`.
-//! Guarantees: one attempt per lane and node at a time, with growing pauses; the latest address is used.
-//! Leaves to others: the way of a request meanwhile (the bus below).
+//! Connects to other nodes when their address is announced, and reconnects when a connection closes.
+//!
+//! There is one attempt at a time per lane and node, with exponential backoff, always to the latest address. Meanwhile,
+//! requests use the underlying bus.
 
 use std::sync::Arc;
 
@@ -11,18 +11,9 @@ use transport::NodeId;
 use crate::connection::Connection;
 use crate::lane::Lane;
 use crate::limits::{CONNECT_DEADLINE, RETRY_MAX, RETRY_MIN};
-use crate::node::Shared;
+use crate::shared::Shared;
 
-/// Another node, as one lane knows it.
-#[derive(Default)]
-pub(crate) struct Peer {
-    /// The last connection; perhaps it has ended.
-    pub(crate) connection: Option<Arc<Connection>>,
-    /// Whether a task keeps it up.
-    kept: bool,
-}
-
-/// Keeps a connection to a node from now on, unless that is done already.
+/// Starts a task that maintains a connection to `node`, unless one is running.
 pub(crate) fn keep(shared: &Arc<Shared>, lane: &Arc<Lane>, node: NodeId) {
     let mut peers = lane.peers();
     let peer = peers.entry(node).or_default();
@@ -39,7 +30,7 @@ async fn keep_up(shared: Arc<Shared>, lane: Arc<Lane>, node: NodeId) {
         if connect(&shared, &lane, node).await {
             pause = RETRY_MIN;
         }
-        // A new address is tried at once.
+        // Try a new address immediately.
         let waited: Result<(), _> = timeout(pause, moved).await;
         pause = match waited {
             Ok(()) => RETRY_MIN,
@@ -48,7 +39,7 @@ async fn keep_up(shared: Arc<Shared>, lane: Arc<Lane>, node: NodeId) {
     }
 }
 
-/// Connects and carries frames until the connection ends. True where it was open.
+/// Connects and transfers frames until the connection closes. Returns whether it was established.
 async fn connect(shared: &Arc<Shared>, lane: &Arc<Lane>, node: NodeId) -> bool {
     let Some(place) = shared.book.find(node) else {
         return false;
@@ -57,11 +48,11 @@ async fn connect(shared: &Arc<Shared>, lane: &Arc<Lane>, node: NodeId) -> bool {
     let halves = match timeout(CONNECT_DEADLINE, connecting).await {
         Ok(Ok(halves)) => halves,
         Ok(Err(error)) => {
-            tracing::debug!(%node, address = place.address, %error, "no direct connection");
+            tracing::debug!(%node, address = place.address, %error, "direct connection failed");
             return false;
         }
         Err(_) => {
-            tracing::debug!(%node, address = place.address, "no direct connection in time");
+            tracing::debug!(%node, address = place.address, "direct connection timed out");
             return false;
         }
     };
@@ -70,9 +61,9 @@ async fn connect(shared: &Arc<Shared>, lane: &Arc<Lane>, node: NodeId) -> bool {
         peer.connection = Some(Arc::clone(&connection));
     }
     tracing::info!(%node, lane = ?lane.kind, address = place.address, "connected directly");
-    // The other end asks nothing on a connection that this one made.
+    // A peer sends only replies on a connection that this node opened.
     let ended = connection.run(halves, queue, |_| {}).await;
     let error = ended.err().map(|error| error.to_string());
-    tracing::info!(%node, lane = ?lane.kind, error, "a direct connection ended");
+    tracing::info!(%node, lane = ?lane.kind, error, "direct connection closed");
     true
 }

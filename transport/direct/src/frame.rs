@@ -1,27 +1,25 @@
-//! What passes a connection: a length, then a kind, a number, a subject, headers and the payload.
-//! Before it: `connection`, which writes and reads. After it: TCP.
-//! Guarantees: reading is total and bounded; what was written is what is read.
-//! Leaves to others: who may send what.
+//! The wire format of direct connections: length, kind, number, subject, headers and payload.
+//!
+//! Decoding is bounded and never panics.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use transport::{Headers, Subject};
 
 use crate::limits::{FRAME_OVERHEAD_BYTES, PAYLOAD_BYTES};
 
-/// One frame.
 #[derive(Clone, Debug)]
 pub(crate) enum Frame {
-    /// A message that wants an answer under this number.
+    /// A request with its number.
     Request(u64, Content),
-    /// The answer.
+    /// The reply to the request with that number.
     Answer(u64, Content),
-    /// Nobody listens to the subject of that request.
+    /// The subject of the request with that number has no subscriber.
     Nobody(u64),
-    /// A message that wants none.
+    /// A one-way message.
     Word(Content),
 }
 
-/// What a frame carries.
+/// The message in a frame.
 #[derive(Clone, Debug)]
 pub(crate) struct Content {
     pub(crate) subject: Subject,
@@ -34,18 +32,16 @@ const ANSWER: u8 = 2;
 const NOBODY: u8 = 3;
 const WORD: u8 = 4;
 
-/// Why bytes are no frame. The connection is closed then.
+/// An invalid frame, which closes the connection.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum FrameError {
-    /// Too long.
-    #[error("a frame of {0} bytes")]
+    #[error("frame of {0} bytes exceeds the size limit")]
     TooLong(usize),
-    /// Not one of ours.
-    #[error("a frame that cannot be read")]
+    #[error("malformed frame")]
     Malformed,
 }
 
-/// The length of the frame whose first four bytes these are, without them.
+/// Decodes and checks a frame's length prefix. The length excludes the prefix.
 pub(crate) fn length(bytes: [u8; 4]) -> Result<usize, FrameError> {
     let length = u32::from_be_bytes(bytes) as usize;
     if length > PAYLOAD_BYTES + FRAME_OVERHEAD_BYTES {
@@ -55,7 +51,7 @@ pub(crate) fn length(bytes: [u8; 4]) -> Result<usize, FrameError> {
 }
 
 impl Frame {
-    /// Appends the frame.
+    /// Appends the frame to `buffer`.
     pub(crate) fn write(&self, buffer: &mut BytesMut) {
         let start = buffer.len();
         buffer.put_u32(0);
@@ -72,7 +68,7 @@ impl Frame {
         buffer[start..start + 4].copy_from_slice(&length.to_be_bytes());
     }
 
-    /// Reads a frame, without its length.
+    /// Decodes a frame without its length prefix.
     pub(crate) fn read(mut bytes: Bytes) -> Result<Frame, FrameError> {
         let kind = bytes.try_get_u8().map_err(|_| FrameError::Malformed)?;
         let number = bytes.try_get_u64().map_err(|_| FrameError::Malformed)?;
@@ -98,7 +94,7 @@ fn write_content(buffer: &mut BytesMut, kind: u8, number: u64, content: &Content
     buffer.put_slice(&content.payload);
 }
 
-/// Subjects and headers are bounded far below what two bytes can say.
+/// The limits on subjects and headers are far below `u16::MAX`.
 fn write_text(buffer: &mut BytesMut, text: &str) {
     buffer.put_u16(text.len() as u16);
     buffer.put_slice(text.as_bytes());
@@ -139,7 +135,7 @@ mod tests {
         Content {
             subject: Subject::new("troupe.c.node.1.shard").unwrap(),
             headers,
-            payload: Bytes::from_static(b"what is said"),
+            payload: Bytes::from_static(b"payload"),
         }
     }
 
@@ -167,7 +163,7 @@ mod tests {
         let mut buffer = BytesMut::new();
         Frame::Request(7, content()).write(&mut buffer);
         let whole = buffer.freeze().slice(4..);
-        // A payload may be shorter; everything before it may not.
+        // Only the payload can be truncated without an error.
         for end in 0..whole.len() - content().payload.len() {
             assert!(Frame::read(whole.slice(..end)).is_err(), "{end}");
         }

@@ -1,7 +1,7 @@
-//! The first bytes of a connection: who may speak, and of what.
-//! Before it: TCP, and TLS where it is set. After it: frames.
-//! Guarantees: only who heard this node's word on the bus knows its token; a connection that says anything
-//! else is closed without a word. Leaves to others: deadlines.
+//! The handshake that authenticates a connection and selects its lane.
+//!
+//! The client must present the token that this node announced on the bus. Otherwise the connection is closed without a
+//! response.
 
 use std::io;
 
@@ -9,7 +9,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use crate::lane::LaneKind;
 
-/// What a node tells the others on the bus, anew in each of its lives.
+/// A secret that a node announces on the bus. Each incarnation has a new one.
 pub(crate) type Token = [u8; 16];
 
 const MAGIC: &[u8; 7] = b"troupe\0";
@@ -17,18 +17,14 @@ const VERSION: u8 = 1;
 const WELCOME: u8 = 0x2a;
 const BYTES: usize = MAGIC.len() + 1 + 16 + 1;
 
-/// A token that nobody can guess.
+/// Generates a token from the operating system's random source.
 pub(crate) fn fresh_token() -> io::Result<Token> {
     let mut token = [0; 16];
-    let mut filled = 0;
-    while filled < token.len() {
-        filled +=
-            rustix::rand::getrandom(&mut token[filled..], rustix::rand::GetRandomFlags::empty())?;
-    }
+    getrandom::fill(&mut token).map_err(|error| io::Error::other(error.to_string()))?;
     Ok(token)
 }
 
-/// Asks to be let in.
+/// Performs the client side of the handshake.
 pub(crate) async fn greet(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     token: &Token,
@@ -43,11 +39,13 @@ pub(crate) async fn greet(
     stream.flush().await?;
     match stream.read_u8().await? {
         WELCOME => Ok(()),
-        _ => Err(io::Error::other("the other end is no node of this version")),
+        _ => Err(io::Error::other(
+            "the peer is not a Troupe node with this protocol version",
+        )),
     }
 }
 
-/// Lets in who knows the token; says which lane is meant.
+/// Performs the server side of the handshake and returns the requested lane.
 pub(crate) async fn admit(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     token: &Token,
@@ -56,7 +54,7 @@ pub(crate) async fn admit(
     stream.read_exact(&mut greeting).await?;
     let (magic, rest) = greeting.split_at(MAGIC.len());
     let told = &rest[1..17];
-    // Each byte is looked at, so that the time tells nothing.
+    // Compare in constant time.
     let wrong = told.iter().zip(token).fold(0, |all, (a, b)| all | (a ^ b));
     let lane = LaneKind::of(rest[17]);
     match lane {
@@ -66,7 +64,8 @@ pub(crate) async fn admit(
             Ok(lane)
         }
         _ => Err(io::Error::other(
-            "a connection without this node's token: another cluster, or an earlier incarnation of the node",
+            "invalid handshake; the peer may belong to another cluster or have the token of an earlier \
+             incarnation of this node",
         )),
     }
 }

@@ -1,7 +1,6 @@
-//! One kind of traffic: its subscriptions, its connections to the other nodes and those that they made. One
-//! kind never waits for another.
-//! Before it: `bus`. After it: `dial` and `accept`.
-//! Guarantees: at most one connection of a lane to each node. Leaves to others: making it.
+//! A lane: the subscriptions and connections for one kind of traffic, so that the kinds do not block each other.
+//!
+//! A lane has at most one outgoing connection to each node.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -9,18 +8,17 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use transport::NodeId;
 
 use crate::connection::Connection;
-use crate::dial::Peer;
 use crate::routes::Routes;
 
-/// Which traffic.
+/// The kind of traffic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum LaneKind {
-    /// Votes, heartbeats, hand-overs.
+    /// Votes, heartbeats and leadership transfers.
     Control = 1,
-    /// Entries of the log.
+    /// Log entries.
     Log = 2,
-    /// Messages of workers, requests between nodes, snapshots.
+    /// Worker messages, requests between nodes and snapshots.
     Traffic = 3,
 }
 
@@ -32,13 +30,22 @@ impl LaneKind {
     }
 }
 
+/// A peer as seen by one lane.
+#[derive(Default)]
+pub(crate) struct Peer {
+    /// The latest connection, which may be closed.
+    pub(crate) connection: Option<Arc<Connection>>,
+    /// Whether a task maintains the connection.
+    pub(crate) kept: bool,
+}
+
 /// One lane of this node.
 pub(crate) struct Lane {
     pub(crate) kind: LaneKind,
     pub(crate) routes: Arc<Routes>,
-    /// To the other nodes, where requests go out.
+    /// Outgoing connections, which carry this node's requests.
     pub(crate) peers: Mutex<BTreeMap<NodeId, Peer>>,
-    /// From the other nodes, where answers go out; by their numbers.
+    /// Incoming connections by number, which carry this node's replies.
     pub(crate) accepted: Mutex<BTreeMap<u64, Arc<Connection>>>,
 }
 
@@ -60,14 +67,14 @@ impl Lane {
         self.accepted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The connection to a node, where it is open.
+    /// Returns the open connection to a node, if any.
     pub(crate) fn connection(&self, node: NodeId) -> Option<Arc<Connection>> {
         let peers = self.peers();
         let connection = peers.get(&node)?.connection.as_ref()?;
         (!connection.is_closed()).then(|| Arc::clone(connection))
     }
 
-    /// All connections to other nodes that are open.
+    /// Returns all open outgoing connections.
     pub(crate) fn open(&self) -> Vec<Arc<Connection>> {
         let peers = self.peers();
         let connections = peers.values().filter_map(|peer| peer.connection.clone());

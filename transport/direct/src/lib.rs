@@ -1,11 +1,9 @@
-//! A bus on which nodes ask each other directly, over TCP, and everything else goes the way it did: requests
-//! to a node's own subjects take a connection to that node where there is one, and the bus below otherwise.
-//! Before it on a message's way: raft's network, a door, a pump. After it: the same crate on the other node,
-//! or the bus below.
-//! Guarantees: what `transport::conformance` checks; a node that cannot be connected to is reached by the bus
-//! below, and nodes that know each other's addresses reach each other while that is down; only nodes that
-//! hear the same bus are let in, and with certificates only those of one authority.
-//! Leaves to others: delivery (the `cluster` channels), and the bus below.
+//! A `Bus` that sends requests between nodes over direct TCP connections, and everything else over an underlying bus.
+//!
+//! A node that cannot be connected to is reached through the underlying bus. Nodes that know each other's addresses
+//! stay connected while that bus is down. Only nodes with access to the same bus can connect and, with TLS, only those
+//! with a certificate from the configured authority. Delivery is not guaranteed: the channels in `cluster` provide
+//! that.
 
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used))]
@@ -22,6 +20,7 @@ mod lane;
 mod limits;
 mod node;
 mod routes;
+mod shared;
 mod socket;
 #[cfg(test)]
 mod tests;

@@ -1,98 +1,57 @@
-//! A node's end of all direct connections: its listener, its lanes, and what it knows of the others.
-//! Before it: the node's settings. After it: one `DirectBus` for each lane.
-//! Guarantees: dropping it ends every task and connection. Leaves to others: the buses below.
+//! Starts the listener and discovery of a node, and creates a `DirectBus` for each lane.
 
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use tokio::net::TcpListener;
 use tokio::sync::Notify;
-use tokio::task::JoinHandle;
 use transport::{Bus, Subjects};
 
 use crate::book::Book;
 use crate::bus::DirectBus;
-use crate::handshake::{Token, fresh_token};
+use crate::handshake::fresh_token;
 use crate::lane::{Lane, LaneKind};
+use crate::shared::Shared;
 use crate::tls::{Tls, TlsFiles};
 use crate::{accept, announce};
 
-/// How other nodes reach this one.
+/// Settings for direct connections.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DirectOptions {
-    /// Where to listen: `HOST:PORT`; port 0 is any free one.
+    /// The listening address as `HOST:PORT`. Port 0 selects a free port.
     pub listen: String,
-    /// What others are told, `HOST` or `HOST:PORT`; the address that is listened at where nothing is said.
+    /// The address announced to other nodes, as `HOST` or `HOST:PORT`. Defaults to the listening address.
     pub advertise: Option<String>,
-    /// Certificates, where connections are to be safe.
+    /// Certificates for mutual TLS, if enabled.
     pub tls: Option<TlsFiles>,
 }
 
-/// Why a node cannot be connected to.
+/// An error in setting up direct connections.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// The address cannot be listened at.
+    /// The address cannot be bound.
     #[error("cannot listen for other nodes at `{address}`: {error}")]
     Listen {
         /// The address.
         address: String,
-        /// What went wrong.
+        /// The cause.
         error: io::Error,
     },
-    /// The certificates cannot be used.
-    #[error("the certificates for connections between nodes cannot be used: {0}")]
+    /// The certificates are unreadable or invalid.
+    #[error("cannot use the certificates for connections between nodes: {0}")]
     Tls(String),
 }
 
-/// What all tasks of a node share.
-pub(crate) struct Shared {
-    pub(crate) subjects: Subjects,
-    pub(crate) address: String,
-    pub(crate) token: Token,
-    pub(crate) tls: Tls,
-    pub(crate) book: Book,
-    pub(crate) lanes: [Arc<Lane>; 3],
-    /// An address was heard that is new.
-    pub(crate) moved: Notify,
-    /// This node answers under another id.
-    pub(crate) renamed: Notify,
-    tasks: Mutex<Vec<JoinHandle<()>>>,
-}
-
-impl Shared {
-    pub(crate) fn lane(&self, kind: LaneKind) -> &Arc<Lane> {
-        match kind {
-            LaneKind::Control => &self.lanes[0],
-            LaneKind::Log => &self.lanes[1],
-            LaneKind::Traffic => &self.lanes[2],
-        }
-    }
-
-    /// Starts a task that ends with the node.
-    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-        let mut tasks = self.tasks.lock().unwrap_or_else(PoisonError::into_inner);
-        tasks.retain(|task| !task.is_finished());
-        tasks.push(tokio::spawn(task));
-    }
-
-    fn end(&self) {
-        let mut tasks = self.tasks.lock().unwrap_or_else(PoisonError::into_inner);
-        for task in tasks.drain(..) {
-            task.abort();
-        }
-    }
-}
-
-/// A node that others may connect to.
+/// A node's endpoint for direct connections. Dropping it stops all tasks and closes all connections.
 pub struct Direct {
     shared: Arc<Shared>,
 }
 
 impl Direct {
-    /// Listens, and tells the other nodes of the cluster on `control`, the bus below.
+    /// Starts listening and announces the node on the underlying bus `control`.
     ///
     /// # Errors
-    /// The address or the certificates cannot be used.
+    /// Fails if the address cannot be bound or the certificates are invalid.
     pub async fn start(
         options: &DirectOptions,
         subjects: Subjects,
@@ -130,20 +89,20 @@ impl Direct {
         Ok(Direct { shared })
     }
 
-    /// What the other nodes are told to connect to.
+    /// Returns the announced address.
     #[must_use]
     pub fn address(&self) -> &str {
         &self.shared.address
     }
 
-    /// The bus of one kind of traffic, over `below`.
+    /// Returns the bus of one lane, layered over `underlying`.
     #[must_use]
     pub fn bus(&self, kind: LaneKind, below: Arc<dyn Bus>) -> DirectBus {
         let lane = Arc::clone(self.shared.lane(kind));
         DirectBus::new(Arc::clone(&self.shared), lane, below)
     }
 
-    /// The nodes that this one is connected to in a lane.
+    /// Returns the nodes to which a lane has an open connection.
     #[must_use]
     pub fn connected(&self, kind: LaneKind) -> Vec<transport::NodeId> {
         let lane = self.shared.lane(kind);

@@ -1,7 +1,6 @@
-//! Who on this node listens to what a connection brings.
-//! Before it: `accept`, with a message for this node. After it: the subscription.
-//! Guarantees: messages of one connection reach a subscription in order; drops are counted there.
-//! Leaves to others: messages that come by the bus below, which has routes of its own.
+//! Routes messages from direct connections to local subscriptions.
+//!
+//! The messages of one connection reach a subscription in order. Messages dropped because of a full queue are counted.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
@@ -23,7 +22,7 @@ struct Route {
     drops: DropCounter,
 }
 
-/// Messages of one subscription. Dropping it ends that.
+/// The receiver of a subscription. Dropping it unsubscribes.
 pub(crate) struct Listener {
     routes: Arc<Routes>,
     id: u64,
@@ -31,7 +30,7 @@ pub(crate) struct Listener {
 }
 
 impl Routes {
-    /// Begins to hand over what matches.
+    /// Subscribes to a pattern.
     pub(crate) fn listen(
         self: &Arc<Self>,
         pattern: Pattern,
@@ -55,7 +54,7 @@ impl Routes {
         }
     }
 
-    /// Hands a message over; false where nobody listens.
+    /// Delivers a message to all matching subscriptions. Returns `false` if there are none.
     pub(crate) fn deliver(&self, message: &BusMessage) -> bool {
         let all = self.all.read().unwrap_or_else(PoisonError::into_inner);
         let mut found = false;
@@ -73,7 +72,7 @@ impl Routes {
 }
 
 impl Listener {
-    /// The next message; it never ends.
+    /// Waits for the next message. The queue stays open as long as the listener exists.
     pub(crate) async fn next(&mut self) -> Option<BusMessage> {
         self.queue.recv().await
     }

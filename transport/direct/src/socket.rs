@@ -1,7 +1,4 @@
-//! TCP itself: reaching another node, and noticing that it is gone.
-//! Before it: `tls`. After it: the kernel.
-//! Guarantees: an attempt ends soon; a connection whose other end acknowledges nothing ends too (on Linux).
-//! Leaves to others: trying again (`dial`).
+//! Opens TCP connections with a short timeout and, on Linux, configures them to detect a dead peer.
 
 use std::io;
 
@@ -10,16 +7,15 @@ use tokio::time::timeout;
 
 use crate::limits::REACH_DEADLINE;
 
-/// Connects.
 pub(crate) async fn reach(address: &str) -> io::Result<TcpStream> {
-    let late = |_| io::Error::new(io::ErrorKind::TimedOut, "nothing answers at that address");
+    let late = |_| io::Error::new(io::ErrorKind::TimedOut, "TCP connect timed out");
     let connecting = timeout(REACH_DEADLINE, TcpStream::connect(address));
     let stream = connecting.await.map_err(late)??;
     prepare(&stream)?;
     Ok(stream)
 }
 
-/// Sets what both ends of a connection need.
+/// Sets the socket options for either end of a connection.
 pub(crate) fn prepare(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
     notice_loss(stream)
@@ -38,7 +34,8 @@ fn notice_loss(stream: &TcpStream) -> io::Result<()> {
     Ok(())
 }
 
-/// Elsewhere the end that asks notices, and the other one later.
+/// On other systems, the requesting side detects a dead peer by its request timeouts, and the accepting side only
+/// later.
 #[cfg(not(target_os = "linux"))]
 fn notice_loss(_stream: &TcpStream) -> io::Result<()> {
     Ok(())

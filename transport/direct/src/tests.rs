@@ -1,5 +1,5 @@
-//! The conformance suite over direct connections, and what only they do: the way of a request, the bus below
-//! being down, nodes that begin anew, strangers, silence, certificates.
+//! Runs the conformance suite over direct connections, and tests routing, outages of the underlying bus, restarts,
+//! unauthenticated peers, unresponsive peers and TLS.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -45,7 +45,7 @@ impl Harness for Loopback {
             let direct = Direct::start(&options, subjects(), Arc::clone(&below));
             let direct = direct.await.unwrap();
             let bus = direct.bus(LaneKind::Traffic, below);
-            // Lives as long as the test's process; its tasks are the runtime's.
+            // Leak it: its tasks must run until the test's runtime shuts down.
             std::mem::forget(direct);
             Arc::new(bus) as Arc<dyn Bus>
         }
@@ -62,7 +62,7 @@ transport::bus_conformance!(Loopback {
     nodes: AtomicU64::new(1),
 });
 
-/// A node that answers under its id with what it was asked.
+/// A node that echoes the requests to its id.
 struct TestNode {
     id: NodeId,
     direct: Direct,
@@ -225,7 +225,7 @@ async fn a_node_that_begins_anew_is_found_again() {
     let network = MemoryNetwork::default();
     let (first, second) = pair(&network).await;
     drop(second);
-    until("the end is noticed", || {
+    until("the disconnect is noticed", || {
         first.direct.connected(LaneKind::Traffic).is_empty()
     })
     .await;
@@ -246,7 +246,7 @@ async fn a_stranger_is_not_let_in() {
         let mut stream = TcpStream::connect(node.direct.address()).await.unwrap();
         stream.write_all(&greeting).await.unwrap();
         let mut answer = Vec::new();
-        // It is closed without a word, perhaps before all of this was read.
+        // The server closes without a response, possibly before reading all of the input.
         let _ = stream.read_to_end(&mut answer).await;
         assert_eq!(answer, b"");
     }
@@ -257,7 +257,7 @@ async fn a_connection_that_falls_silent_is_given_up_for_the_bus_below() {
     let network = MemoryNetwork::default();
     let first = TestNode::start(&network, 1, &options()).await;
     let second = TestNode::start(&network, 2, &options()).await;
-    // Between them stands something that swallows what the first says after its greeting.
+    // A fake peer that completes the handshake and then ignores everything.
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     tokio::spawn(async move {
@@ -279,7 +279,7 @@ async fn a_connection_that_falls_silent_is_given_up_for_the_bus_below() {
     bus.shared_for_tests().book.note(second.id, &place);
     let open = bus.lane_for_tests().connection(second.id).unwrap();
     open.close();
-    until("it is connected to the silent place", || {
+    until("it is connected to the fake peer", || {
         let now = bus.lane_for_tests().connection(second.id);
         now.is_some_and(|now| !Arc::ptr_eq(&now, &open))
     })
@@ -294,11 +294,11 @@ async fn a_connection_that_falls_silent_is_given_up_for_the_bus_below() {
         asked.await.unwrap_err(),
         BusError::Deadline { .. }
     ));
-    // The next one takes the other way, until the connection is tried again.
+    // The next request uses the underlying bus until the connection is reopened.
     assert_eq!(first.ask(second.id, "a").await, Ok("a".to_owned()));
 }
 
-/// Certificates of an authority, in files.
+/// A certificate authority that writes its certificates to files.
 struct Authority {
     folder: tempfile::TempDir,
     issuer: rcgen::Issuer<'static, rcgen::KeyPair>,
@@ -350,7 +350,7 @@ async fn certificates_of_one_authority_let_nodes_in_and_others_out() {
     let other = TestNode::start(&network, 3, &safe("other", &Authority::new())).await;
     let plain = TestNode::start(&network, 4, &options()).await;
     for stranger in [&other, &plain] {
-        // It is reached by the bus below, and never directly.
+        // It is reached only through the underlying bus.
         assert_eq!(first.ask(stranger.id, "a").await, Ok("a".to_owned()));
         assert_eq!(stranger.ask(first.id, "a").await, Ok("a".to_owned()));
         assert!(!first.knows(stranger) && !stranger.knows(&first));
@@ -407,7 +407,7 @@ async fn certificates_that_cannot_be_used_are_named() {
         ..options()
     };
     let error = match Direct::start(&options, subjects(), below).await {
-        Ok(_) => panic!("it started"),
+        Ok(_) => panic!("the start succeeded"),
         Err(error) => error.to_string(),
     };
     assert!(error.contains("missing.pem"), "{error}");

@@ -1,7 +1,7 @@
-//! TLS between nodes: both ends show a certificate of one authority.
-//! Before it: TCP. After it: the greeting.
-//! Guarantees: with files, nothing is said to anyone without such a certificate; the one that was connected to
-//! is checked against the host of its address too. Leaves to others: deadlines.
+//! Optional mutual TLS between nodes.
+//!
+//! With TLS, no data is exchanged with a peer that lacks a certificate from the configured authority. The client also
+//! verifies the server's certificate against the host of its address.
 
 mod files;
 
@@ -24,18 +24,18 @@ use crate::socket;
 use files::Certificates;
 pub use files::TlsFiles;
 
-/// How connections are made safe.
+/// The TLS mode of a node.
 #[derive(Clone, Default)]
 pub(crate) enum Tls {
-    /// Not at all.
+    /// Plain TCP.
     #[default]
     None,
-    /// By certificates.
+    /// Mutual TLS.
     Mutual(Arc<Certificates>),
 }
 
 impl Tls {
-    /// Reads the files.
+    /// Loads the certificate files.
     pub(crate) fn read(files: &TlsFiles) -> Result<Tls, String> {
         Ok(Tls::Mutual(Arc::new(Certificates::open(files)?)))
     }
@@ -47,7 +47,7 @@ impl Tls {
         }
     }
 
-    /// Connects to a node and asks to be let in.
+    /// Connects to a node and performs the handshake.
     pub(crate) async fn connect(
         &self,
         address: &str,
@@ -72,7 +72,7 @@ impl Tls {
         }
     }
 
-    /// Takes a connection in, where it knows the token.
+    /// Performs the server side of TLS and the handshake.
     pub(crate) async fn accept(
         &self,
         mut stream: TcpStream,
@@ -94,8 +94,8 @@ impl Tls {
     }
 }
 
-/// Fails once an authority that was trusted during the handshake has been removed. The nodes then connect again, and
-/// verify each other against the remaining authorities.
+/// A reader that fails once an authority that was trusted during the handshake has been removed. The nodes then
+/// reconnect and verify each other against the remaining authorities.
 struct Revocable<R> {
     reader: R,
     revoked: MaybeDone<BoxFuture<'static, ()>>,

@@ -1,7 +1,4 @@
-//! A node's end of the network in memory: the `Bus` itself.
-//! Before it: raft's network, a door, a pump. After it: `network`.
-//! Guarantees: what `transport::conformance` checks.
-//! Leaves to others: routing (`network`).
+//! The `Bus` implementation of the in-memory network.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,19 +12,19 @@ use transport::{
     Pattern, Subject, SubscribeOptions, Subscription,
 };
 
-use crate::network::{Handed, Shared};
 use crate::pending::Pending;
-use crate::routes::Route;
+use crate::routes::{Handed, Route};
+use crate::shared::Shared;
 use crate::subscriber::Subscriber;
 
-/// A node's end of a `MemoryNetwork`. Dropping it closes it.
+/// A node's connection to a `MemoryNetwork`. Dropping it closes it.
 pub struct MemoryBus {
     shared: Arc<Shared>,
     id: u64,
     node: NodeId,
-    /// State of the node, which its other buses share.
+    /// The node's connection state, shared with its other buses.
     link: watch::Receiver<BusState>,
-    /// Becomes true once.
+    /// Set once, when the bus closes.
     closed: watch::Sender<bool>,
     is_closed: AtomicBool,
 }
@@ -54,7 +51,7 @@ impl MemoryBus {
         self.shared.routes.remove_bus(self.id);
     }
 
-    /// Refuses a message that cannot be sent now.
+    /// Fails if the bus is not connected or the message is too large.
     fn check(&self, headers: &Headers, payload: &Bytes) -> Result<(), BusError> {
         self.check_state()?;
         let bytes = headers.wire_bytes() + payload.len();
@@ -129,7 +126,7 @@ impl MemoryBus {
         };
         self.shared.routes.add(Arc::new(route));
         if self.is_closed.load(Ordering::Acquire) {
-            // Closed in between: its routes were removed before this one was added.
+            // The bus was closed concurrently, before this route was added.
             return Err(BusError::Closed);
         }
         Ok(Subscription::new(subscriber.boxed(), drops))

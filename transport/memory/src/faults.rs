@@ -1,9 +1,7 @@
-//! Links that lose and delay messages, chosen by a seed.
-//! Before it: `routes` and `pending`, with a message for another node. After it: its delivery,
-//! now, later or never.
-//! Guarantees: what passes one link keeps its order; the n-th message of a link meets the same
-//! fate with the same seed; a network without faults pays one load per message.
-//! Leaves to others: cuts and partitions (`links`).
+//! Injects seeded message loss and delay into the links between nodes.
+//!
+//! A link preserves order. With the same seed, the n-th message of a link is always lost or delayed in the same way.
+//! Without faults, the cost is one atomic load per message.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,21 +12,21 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 use transport::NodeId;
 
-/// What happens to messages between two different nodes.
+/// Faults for messages between two different nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LinkFaults {
-    /// Chooses who is lost and how long the others take.
+    /// The seed that determines losses and delays.
     pub seed: u64,
-    /// Messages lost of every thousand; 1,000 loses all.
+    /// Messages lost per thousand; 1,000 loses all.
     pub lost_per_thousand: u16,
-    /// Each message takes up to this long; one that comes after a slow one waits behind it.
+    /// Maximum delay of a message. Later messages queue behind a delayed one.
     pub delay_max: Duration,
 }
 
 /// The faults of all links of a network.
 #[derive(Default)]
 pub(crate) struct Faults {
-    /// Whether there ever were faults; messages that are still late must not be overtaken.
+    /// Whether faults were ever set. Stays true, so that delayed messages are not overtaken.
     active: AtomicBool,
     table: Mutex<Table>,
 }
@@ -40,9 +38,9 @@ struct Table {
 }
 
 struct Link {
-    /// Messages that took this link so far.
+    /// Messages sent over this link while faults were set.
     count: u64,
-    /// When the last of them arrives.
+    /// Arrival time of the last message.
     last_due: Instant,
     late: mpsc::UnboundedSender<(Instant, Delivery)>,
 }
@@ -50,7 +48,7 @@ struct Link {
 type Delivery = Box<dyn FnOnce() + Send>;
 
 impl Faults {
-    /// Sets the faults from now on; none ends them.
+    /// Sets the faults for subsequent messages; `None` disables them.
     pub(crate) fn set(&self, faults: Option<LinkFaults>) {
         let mut table = self.table.lock().unwrap_or_else(PoisonError::into_inner);
         table.faults = faults;
@@ -59,12 +57,12 @@ impl Faults {
         }
     }
 
-    /// Whether a message between these nodes goes by `carry`.
+    /// Returns whether a message between these nodes must go through `carry`.
     pub(crate) fn concern(&self, from: NodeId, to: NodeId) -> bool {
         self.active.load(Ordering::Acquire) && from != to
     }
 
-    /// Delivers now, later or never.
+    /// Drops a message or schedules its delivery.
     pub(crate) fn carry(&self, from: NodeId, to: NodeId, deliver: Delivery) {
         let mut table = self.table.lock().unwrap_or_else(PoisonError::into_inner);
         let faults = table.faults;
@@ -82,7 +80,7 @@ impl Faults {
                 .mul_f64(f64::from(steps) / f64::from(u32::MAX));
         }
         link.last_due = link.last_due.max(Instant::now() + delay);
-        // The task ends only with the link.
+        // The delivery task lives as long as the link.
         let _ = link.late.send((link.last_due, deliver));
     }
 }
@@ -106,7 +104,7 @@ async fn deliver_late(mut queue: mpsc::UnboundedReceiver<(Instant, Delivery)>) {
     }
 }
 
-/// A number that only these arguments choose: SplitMix64 over their mixture.
+/// Hashes the arguments with SplitMix64.
 fn draw(seed: u64, from: NodeId, to: NodeId, count: u64) -> u64 {
     let mut mixed = seed;
     for part in [from.0, to.0, count] {

@@ -1,10 +1,7 @@
-//! The bus inside one process: what a single node uses, and nodes that share a process.
-//! Before it on a message's way: a `publish` or `request`. After it: the subscription of another
-//! node of the same `MemoryNetwork`, or of the same node.
-//! Guarantees: nothing is encoded or copied, payloads are shared; one publisher's messages reach
-//! one subscription in order; drops are counted; nodes can be cut off, partitioned and healed,
-//! and links can lose and delay by a seed.
-//! Leaves to others: everything across processes (`transport-nats`).
+//! An in-process `Bus`, for a single node or for nodes that share a process.
+//!
+//! Payloads are shared, not encoded or copied. One publisher's messages reach a subscription in order, and drops are
+//! counted. Tests can disconnect and partition nodes, and inject seeded loss and delay.
 
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used))]
@@ -15,11 +12,13 @@ mod links;
 mod network;
 mod pending;
 mod routes;
+mod shared;
 mod subscriber;
 
 pub use bus::MemoryBus;
 pub use faults::LinkFaults;
-pub use network::{MemoryNetwork, MemoryOptions};
+pub use network::MemoryNetwork;
+pub use shared::MemoryOptions;
 
 #[cfg(test)]
 mod tests;

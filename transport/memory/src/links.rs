@@ -1,7 +1,6 @@
-//! Who reaches whom: nodes that are cut off, partitions, and ways that lead nowhere.
-//! Before it: `MemoryNetwork::{cut, heal, partition, block}`. After it: every publish asks it.
-//! Guarantees: a network without faults pays one load per publish.
-//! Leaves to others: messages.
+//! Connectivity between nodes: disconnected nodes, partitions and blocked directions.
+//!
+//! Without faults, the cost is one atomic load per publish.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,19 +14,19 @@ use crate::faults::Faults;
 /// The state of all nodes and of the links between them.
 #[derive(Default)]
 pub(crate) struct Links {
-    /// Whether any node is cut off, any partition is in force or any way is blocked.
+    /// Whether any node is disconnected, or any partition or block is in force.
     faulty: AtomicBool,
     table: RwLock<Table>,
-    /// What is lost or late on the way.
+    /// Injected loss and delay.
     pub(crate) faults: Faults,
 }
 
 #[derive(Default)]
 struct Table {
     states: BTreeMap<NodeId, watch::Sender<BusState>>,
-    /// Which set of a partition a node is in; 0 where it is in none.
+    /// The partition set of each node. Unlisted nodes are in set 0.
     sets: BTreeMap<NodeId, usize>,
-    /// From where to where nothing arrives.
+    /// Blocked directions, as sender and receiver.
     blocked: BTreeSet<(NodeId, NodeId)>,
 }
 
@@ -56,7 +55,7 @@ impl Table {
 }
 
 impl Links {
-    /// Watches the state of a node, which is connected at first.
+    /// Watches the state of a node, which is initially connected.
     pub(crate) fn watch(&self, node: NodeId) -> watch::Receiver<BusState> {
         let mut table = self.table.write().unwrap_or_else(PoisonError::into_inner);
         let state = table.states.entry(node);
@@ -65,7 +64,6 @@ impl Links {
             .subscribe()
     }
 
-    /// Changes the state of a node.
     pub(crate) fn set_state(&self, node: NodeId, state: BusState) {
         let mut table = self.table.write().unwrap_or_else(PoisonError::into_inner);
         let sender = table.states.entry(node);
@@ -75,7 +73,7 @@ impl Links {
         self.faulty.store(table.is_faulty(), Ordering::Release);
     }
 
-    /// Lets messages pass only within each of these sets and among the rest.
+    /// Lets messages pass only within each set, and among the nodes in no set.
     pub(crate) fn partition(&self, sets: &[BTreeSet<NodeId>]) {
         let mut table = self.table.write().unwrap_or_else(PoisonError::into_inner);
         let numbered = sets.iter().zip(1..);
@@ -85,19 +83,19 @@ impl Links {
         self.faulty.store(table.is_faulty(), Ordering::Release);
     }
 
-    /// Loses what goes these ways, and nothing else any more.
+    /// Replaces the set of blocked directions.
     pub(crate) fn block(&self, ways: &[(NodeId, NodeId)]) {
         let mut table = self.table.write().unwrap_or_else(PoisonError::into_inner);
         table.blocked = ways.iter().copied().collect();
         self.faulty.store(table.is_faulty(), Ordering::Release);
     }
 
-    /// Whether a node is on the network, so that others see its subscriptions.
+    /// Returns whether a node is connected, which makes its subscriptions visible.
     pub(crate) fn is_connected(&self, node: NodeId) -> bool {
         !self.is_faulty() || self.read(|table| table.is_connected(node))
     }
 
-    /// Whether a message passes from one node to another.
+    /// Returns whether a message can pass from one node to another.
     pub(crate) fn pass(&self, from: NodeId, to: NodeId) -> bool {
         !self.is_faulty() || self.read(|table| table.pass(from, to))
     }

@@ -1,7 +1,4 @@
-//! Requests that wait for their answer.
-//! Before it: `MemoryBus::request`. After it: the answer, published to the request's own subject.
-//! Guarantees: the first answer wins; a request that ended leaves nothing behind.
-//! Leaves to others: deadlines (`bus`).
+//! Requests that await a reply. The first reply wins, and a finished request is always removed.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -9,7 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::sync::oneshot;
 use transport::{BusMessage, NodeId, Subject};
 
-/// What reply subjects begin with; the rest is the request's number.
+/// The prefix of reply subjects, followed by the request number.
 const PREFIX: &str = "_INBOX.";
 
 /// Open requests by number.
@@ -23,16 +20,16 @@ struct Open {
     answer: oneshot::Sender<BusMessage>,
 }
 
-/// An open request; dropping it closes the request.
+/// A pending request. Dropping it removes the request.
 pub(crate) struct Ticket<'p> {
     pending: &'p Pending,
     id: u64,
-    /// The answer, or an error where the asker was cut off.
+    /// The reply, or an error if the requester was cut off.
     pub(crate) answer: oneshot::Receiver<BusMessage>,
 }
 
 impl Pending {
-    /// Opens a request under a number that is not in use.
+    /// Registers a request under an unused number.
     pub(crate) fn open(&self, id: u64, asker: NodeId) -> Ticket<'_> {
         let (sender, answer) = oneshot::channel();
         let open = Open {
@@ -47,31 +44,31 @@ impl Pending {
         }
     }
 
-    /// The subject at which a request awaits its answer.
+    /// Returns the reply subject of a request.
     pub(crate) fn subject(id: u64) -> Subject {
         Subject::new(&format!("{PREFIX}{id}")).expect("a prefix and a number make a subject")
     }
 
-    /// The number of the request that awaits its answer there; none for other subjects.
+    /// Returns the request number of a reply subject, or `None` for other subjects.
     pub(crate) fn id_of(subject: &Subject) -> Option<u64> {
         subject.as_str().strip_prefix(PREFIX)?.parse().ok()
     }
 
-    /// The node that waits for this request's answer; none where it waits no more.
+    /// Returns the node that made a request, if it is still pending.
     pub(crate) fn asker(&self, id: u64) -> Option<NodeId> {
         self.lock().get(&id).map(|open| open.asker)
     }
 
-    /// Gives an answer to the request, if it is still open.
+    /// Completes a request, if it is still pending.
     pub(crate) fn answer(&self, id: u64, message: BusMessage) {
         let open = self.lock().remove(&id);
         if let Some(open) = open {
-            // The asker may have stopped waiting meanwhile; then nobody misses the answer.
+            // The requester may have stopped waiting.
             let _ = open.answer.send(message);
         }
     }
 
-    /// Fails all open requests of a node.
+    /// Fails all pending requests of a node.
     pub(crate) fn fail_node(&self, node: NodeId) {
         self.lock().retain(|_, open| open.asker != node);
     }

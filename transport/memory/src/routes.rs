@@ -1,8 +1,7 @@
-//! Which subscriptions a subject leads to.
-//! Before it: `network`, with a message. After it: the queue of each subscription.
-//! Guarantees: subscriptions without wildcards cost nothing to those of other subjects; each
-//! queue group gets a message once, its members in turn.
-//! Leaves to others: taking messages out of the queues (`subscriber`).
+//! Matches subjects to subscriptions.
+//!
+//! Subscriptions without wildcards are found by a hash lookup. Each queue group receives a message once, with its
+//! members taking turns.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -12,9 +11,17 @@ use tokio::sync::mpsc;
 use transport::{BusMessage, DropCounter, Listeners, NodeId, Pattern, Subject};
 
 use crate::links::Links;
-use crate::network::Handed;
 
-/// One subscription, as publishers see it.
+/// The result of routing a message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Handed {
+    /// There is a subscriber. A faulty link or a full queue may still drop the message.
+    Sent,
+    /// There is no subscriber.
+    Nobody,
+}
+
+/// The sending side of a subscription.
 pub(crate) struct Route {
     pub(crate) id: u64,
     pub(crate) bus: u64,
@@ -29,7 +36,7 @@ pub(crate) struct Route {
 #[derive(Default)]
 pub(crate) struct Routes {
     table: RwLock<Table>,
-    /// Chooses the member of a queue group that gets the next message.
+    /// Round-robin counter for queue groups.
     turn: AtomicUsize,
 }
 
@@ -42,7 +49,7 @@ struct Table {
 impl Route {
     fn push(&self, message: BusMessage) {
         match self.queue.try_send(message) {
-            // A closed queue is a subscription that is just being dropped.
+            // A closed queue belongs to a subscription that is being dropped.
             Ok(()) | Err(mpsc::error::TrySendError::Closed(_)) => {}
             Err(mpsc::error::TrySendError::Full(_)) => self.drops.add_one(),
         }
@@ -50,7 +57,7 @@ impl Route {
 }
 
 impl Routes {
-    /// Adds a subscription; messages published from now on reach it.
+    /// Adds a subscription, which receives all messages published from now on.
     pub(crate) fn add(&self, route: Arc<Route>) {
         let mut table = self.table.write().unwrap_or_else(PoisonError::into_inner);
         if route.pattern.is_plain() {
@@ -61,7 +68,6 @@ impl Routes {
         }
     }
 
-    /// Removes a subscription.
     pub(crate) fn remove(&self, pattern: &Pattern, id: u64) {
         let mut table = self.table.write().unwrap_or_else(PoisonError::into_inner);
         if !pattern.is_plain() {
@@ -84,7 +90,7 @@ impl Routes {
         });
     }
 
-    /// Who listens to a subject.
+    /// Returns the subscribers of a subject.
     pub(crate) fn listeners(&self, subject: &Subject) -> Listeners {
         let table = self.table.read().unwrap_or_else(PoisonError::into_inner);
         let plain = table.plain.get(subject.as_str()).into_iter().flatten();
@@ -102,7 +108,7 @@ impl Routes {
         listeners
     }
 
-    /// Hands a message to every subscription that listens, and to one of each queue group.
+    /// Delivers a message to every matching subscription outside a queue group, and to one member of each group.
     pub(crate) fn deliver(&self, message: BusMessage, links: &Links, from: NodeId) -> Handed {
         let table = self.table.read().unwrap_or_else(PoisonError::into_inner);
         let plain = table.plain.get(message.subject.as_str());
@@ -111,7 +117,7 @@ impl Routes {
             .iter()
             .filter(|route| route.pattern.matches(&message.subject));
         let mut matching = plain.into_iter().flatten().chain(wildcard);
-        // Most subjects have one listener, who then gets the message itself.
+        // Most subjects have one subscriber, which avoids cloning the message.
         let Some(first) = matching.next() else {
             return Handed::Nobody;
         };
@@ -130,7 +136,7 @@ impl Routes {
         Handed::Sent
     }
 
-    /// Of the matching subscriptions, all without a group and one of each group.
+    /// Selects all subscriptions without a group and one member of each group.
     fn chosen<'r>(&self, all: &[&'r Arc<Route>]) -> Vec<&'r Arc<Route>> {
         let mut chosen = Vec::with_capacity(all.len());
         for (at, route) in all.iter().enumerate() {
@@ -158,7 +164,7 @@ fn deliver_to(route: &Arc<Route>, message: BusMessage, links: &Links, from: Node
     Handed::Sent
 }
 
-/// Hands a message to a subscription as the link between the two nodes allows.
+/// Delivers a message to a subscription, subject to the faults of the link.
 fn hand_over(route: &Arc<Route>, message: BusMessage, links: &Links, from: NodeId) {
     if !links.pass(from, route.node) {
         return;

@@ -1,7 +1,4 @@
-//! The receiving end of a subscription.
-//! Before it: `routes`, which fills its queue. After it: `transport::Subscription`.
-//! Guarantees: dropping it removes the subscription; it ends when its bus is closed.
-//! Leaves to others: counting drops (`routes`).
+//! The receiving end of an in-memory subscription. The stream ends when its bus closes.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -11,9 +8,9 @@ use futures::Stream;
 use tokio::sync::mpsc;
 use transport::{BusMessage, Pattern};
 
-use crate::network::Shared;
+use crate::shared::Shared;
 
-/// Messages of one subscription.
+/// Dropping it unsubscribes.
 pub(crate) struct Subscriber {
     pub(crate) shared: Arc<Shared>,
     pub(crate) pattern: Pattern,

@@ -1,4 +1,4 @@
-//! The conformance suite over the network in memory, and the faults that only it can make.
+//! Runs the conformance suite over the in-memory network, and tests fault injection.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -88,7 +88,7 @@ async fn a_node_that_is_cut_off_is_told_and_unseen_until_it_is_healed() {
     assert_eq!(states.next().await, Some(BusState::Connected));
     tokio::select! {
         answered = ask(&client, LONG) => assert_eq!(answered, Ok(())),
-        () = serve(&server, &mut requests) => panic!("the subscription lasts"),
+        () = serve(&server, &mut requests) => panic!("the subscription ended"),
     }
 }
 
@@ -111,7 +111,7 @@ async fn a_partition_loses_what_passes_between_its_sets() {
     let set = |nodes: &[u64]| nodes.iter().copied().map(NodeId).collect::<BTreeSet<_>>();
     network.partition(&[set(&[1]), set(&[2, 3])]);
     tokio::select! {
-        () = serve(&buses[2], &mut requests) => panic!("the subscription lasts"),
+        () = serve(&buses[2], &mut requests) => panic!("the subscription ended"),
         () = async {
             assert!(matches!(ask(&buses[0], SHORT).await, Err(BusError::Deadline { .. })));
             assert_eq!(ask(&buses[1], LONG).await, Ok(()));
@@ -132,10 +132,10 @@ async fn a_blocked_way_loses_what_goes_it_and_nothing_else() {
     assert!(requests.receive().now_or_never().is_none());
     network.block(&[(NodeId(2), NodeId(1))]);
     assert!(late(ask(&buses[0], SHORT).await));
-    assert!(requests.receive().await.is_some(), "what was asked arrived");
+    assert!(requests.receive().await.is_some(), "the request arrived");
     network.block(&[]);
     tokio::select! {
-        () = serve(&buses[1], &mut requests) => panic!("the subscription lasts"),
+        () = serve(&buses[1], &mut requests) => panic!("the subscription ended"),
         asked = ask(&buses[0], LONG) => assert_eq!(asked, Ok(())),
     }
 }
@@ -175,7 +175,7 @@ async fn nothing_stays_behind_when_buses_and_subscriptions_are_dropped() {
     assert_eq!(ask(&other, LONG).await, nobody());
 }
 
-/// Sends numbered messages over a faulty link and gives those that arrived, in their order.
+/// Sends numbered messages over a faulty link and returns those that arrived, in order.
 async fn over_a_faulty_link(faults: LinkFaults) -> Vec<u8> {
     let network = MemoryNetwork::default();
     let (sender, receiver) = (network.bus(NodeId(1)), network.bus(NodeId(2)));
@@ -185,7 +185,7 @@ async fn over_a_faulty_link(faults: LinkFaults) -> Vec<u8> {
         let sent = sender.publish(subject(), Headers::new(), Bytes::from(vec![n]));
         sent.await.unwrap();
     }
-    // What comes after the faults ended is neither lost nor overtakes what is late.
+    // A message sent after the faults end is not lost and does not overtake delayed ones.
     network.set_faults(None);
     let last = sender.publish(subject(), Headers::new(), Bytes::from(vec![u8::MAX]));
     last.await.unwrap();
@@ -236,7 +236,7 @@ async fn answers_are_late_and_lost_as_well() {
     };
     network.set_faults(Some(faults));
     tokio::select! {
-        () = serve(&server, &mut requests) => panic!("the subscription lasts"),
+        () = serve(&server, &mut requests) => panic!("the subscription ended"),
         () = async {
             assert_eq!(ask(&client, LONG).await, Ok(()));
             network.set_faults(Some(LinkFaults { lost_per_thousand: 1_000, ..faults }));

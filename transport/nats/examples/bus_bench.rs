@@ -1,9 +1,10 @@
-//! Measures both adapters of the bus: requests per second and publishes per second.
-//! Run it with `cargo run --release -p troupe-transport-nats --example bus_bench -- [nats://HOST:PORT]`;
-//! without a URL it starts the NATS server that the tests use.
-//! The client library alone is measured too, which shows what the adapter adds.
-//! It prints medians of five runs, and on Linux the CPU time of this process for each message,
-//! which other work on the machine disturbs less. The server's own CPU time is not in it.
+//! Benchmarks requests and publishes per second on the in-memory bus, the NATS bus, and the bare NATS client.
+//!
+//! Run `cargo run --release -p troupe-transport-nats --example bus_bench -- [nats://HOST:PORT]`. Without a URL it
+//! starts the NATS server that the tests use.
+//!
+//! Prints the median of five runs and, on Linux, this process's CPU time per message, which is less sensitive to other
+//! load. The server's CPU time is not included.
 
 #![allow(clippy::unwrap_used)]
 
@@ -26,7 +27,7 @@ async fn main() {
     let (client, server) = (network.bus(NodeId(1)), network.bus(NodeId(2)));
     measure("memory", Arc::new(client), Arc::new(server)).await;
 
-    // Kept until the end: dropping it ends the server.
+    // Dropping this stops the server.
     let mut own = None;
     let url = match std::env::args().nth(1) {
         Some(url) => url,
@@ -54,7 +55,7 @@ fn print_requests(name: &str, outstanding: usize, rate: f64, cpu: f64) {
     );
 }
 
-/// The same requests without the adapter: no deadlines, no counted drops, no state.
+/// Measures the same requests without the adapter's deadlines, drop counting and state tracking.
 async fn measure_library(url: &str) {
     let client = async_nats::connect(url).await.unwrap();
     let server = async_nats::connect(url).await.unwrap();
@@ -106,8 +107,7 @@ async fn measure(name: &str, client: Arc<dyn Bus>, server: Arc<dyn Bus>) {
     }
 }
 
-/// The median rate of several runs, and the CPU time of one of their `count` messages in
-/// microseconds.
+/// Returns the median rate of several runs, and the CPU microseconds per message.
 async fn median<F: Future<Output = f64>>(count: usize, mut run: impl FnMut() -> F) -> (f64, f64) {
     let mut rates = Vec::new();
     let before = cpu_seconds();
@@ -119,10 +119,10 @@ async fn median<F: Future<Output = f64>>(count: usize, mut run: impl FnMut() -> 
     (rates[RUNS / 2], cpu * 1e6 / (RUNS * count) as f64)
 }
 
-/// CPU time of this process so far; 0 where the system does not tell it as Linux does.
+/// Returns the CPU time of this process so far, or 0 without Linux's `/proc`.
 fn cpu_seconds() -> f64 {
     let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
-    // The name of the process comes before and may hold blanks.
+    // Skip the process name, which may contain spaces.
     let fields = stat
         .rsplit(')')
         .next()
@@ -151,11 +151,11 @@ async fn echo(server: Arc<dyn Bus>) {
     }
 }
 
-/// Requests per second with that many under way at a time.
+/// Returns the requests per second with `outstanding` requests in flight.
 async fn requests(client: &Arc<dyn Bus>, outstanding: usize, count: usize) -> f64 {
     let to = Subject::new("bench.echo").unwrap();
     let body = Bytes::from(vec![7; 200]);
-    // The responder subscribes in a task of its own.
+    // Wait until the responder's task has subscribed.
     while client
         .request(to.clone(), Headers::new(), body.clone(), DEADLINE)
         .await
@@ -180,7 +180,7 @@ async fn requests(client: &Arc<dyn Bus>, outstanding: usize, count: usize) -> f6
     (count / outstanding * outstanding) as f64 / began.elapsed().as_secs_f64()
 }
 
-/// Messages per second from one publisher to one subscriber that keeps up.
+/// Returns the messages per second from one publisher to one subscriber.
 async fn publishes(
     client: &Arc<dyn Bus>,
     server: &Arc<dyn Bus>,
@@ -199,7 +199,7 @@ async fn publishes(
                 .publish(to.clone(), Headers::new(), body.clone())
                 .await
                 .unwrap();
-            // A publisher that never waits would keep its thread to itself.
+            // Without yielding, the publisher would monopolize its thread.
             if n % 64 == 0 {
                 tokio::task::yield_now().await;
             }
@@ -219,6 +219,10 @@ async fn publishes(
         batch.clear();
     }
     publisher.await.unwrap();
-    assert_eq!(messages.dropped(), 0, "the subscription holds all of a run");
+    assert_eq!(
+        messages.dropped(),
+        0,
+        "the subscription can hold a whole run"
+    );
     received as f64 / (ended - began).as_secs_f64()
 }

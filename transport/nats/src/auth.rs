@@ -1,8 +1,7 @@
-//! As whom a node connects: what it shows the server at each connection.
-//! Before it: the node's settings and its folder of secrets. After it: the client library.
-//! Guarantees: a file is read at each connection, so that a new key counts without a restart; secrets never show in
-//! `Debug` or in errors.
-//! Leaves to others: credentials in URLs (`credentials`).
+//! Authentication to the NATS server.
+//!
+//! A credentials file is read on every connection attempt, so a new key takes effect without a restart. Secrets never
+//! appear in `Debug` output or errors.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -10,42 +9,42 @@ use std::path::{Path, PathBuf};
 use async_nats::{Auth, AuthError};
 use nkeys::KeyPair;
 
-/// What the lines with a JWT in a `.creds` text begin with.
+/// The marker that identifies the content of a `.creds` file.
 const CREDENTIALS: &str = "-----BEGIN NATS USER JWT";
 
-/// As whom to connect.
+/// The credentials for the NATS server.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub enum NatsAuth {
-    /// As the URL says, or else as nobody in particular.
+    /// The credentials in the URL, or none.
     #[default]
     None,
-    /// With a token.
+    /// A token.
     Token(String),
-    /// With a user and a password.
+    /// A user and a password.
     Password {
         /// The user.
         user: String,
         /// The password.
         password: String,
     },
-    /// With an NKey: the seed, as it stands in the key's file.
+    /// An NKey.
     NKey {
-        /// The seed, which begins with `SU`.
+        /// The seed, which starts with `SU`.
         seed: String,
     },
-    /// With the text of a credentials file (`.creds`): a JWT and a seed.
+    /// The content of a `.creds` file: a JWT and a seed.
     Credentials {
-        /// The text of the file.
+        /// The content of the file.
         text: String,
     },
-    /// With what a file holds at that moment: a seed, a `.creds` text, `USER:PASSWORD`, or a token.
+    /// A file that is read on each connection attempt. It holds a seed, `.creds` content, `USER:PASSWORD` or a token.
     File(PathBuf),
 }
 
 impl NatsAuth {
-    /// What a file's text is.
+    /// Detects the kind of credentials in a file's content.
     fn read(text: &str) -> NatsAuth {
-        // Editors on Windows put a byte-order mark first.
+        // Windows editors may add a byte-order mark.
         let text = text.trim_start_matches('\u{feff}').trim();
         if text.contains(CREDENTIALS) {
             return NatsAuth::Credentials {
@@ -66,7 +65,7 @@ impl NatsAuth {
         }
     }
 
-    /// What the server is shown, which signs its `nonce` where there is a key.
+    /// Builds the credentials for one connection, signing the server's `nonce` if there is a key.
     pub(crate) fn shown(&self, nonce: &[u8]) -> Result<Auth, AuthError> {
         let mut auth = Auth::new();
         match self {
@@ -99,14 +98,14 @@ fn file(path: &Path) -> Result<String, AuthError> {
 
 fn key(seed: &str) -> Result<KeyPair, AuthError> {
     KeyPair::from_seed(seed.trim())
-        .map_err(|error| AuthError::new(format!("the key for the bus is none: {error}")))
+        .map_err(|error| AuthError::new(format!("invalid NKey seed for the bus: {error}")))
 }
 
 fn sign(key: &KeyPair, nonce: &[u8]) -> Result<Vec<u8>, AuthError> {
     key.sign(nonce).map_err(AuthError::new)
 }
 
-/// The JWT and the seed of a `.creds` text: what stands between lines of dashes, in that order.
+/// Extracts the JWT and the seed from `.creds` content: the lines after the first two `-----BEGIN` lines.
 fn parts(text: &str) -> Result<(&str, &str), AuthError> {
     let mut lines = text.lines();
     let mut next = || {
@@ -114,7 +113,11 @@ fn parts(text: &str) -> Result<(&str, &str), AuthError> {
         lines.next().map(str::trim)
     };
     let found = next().zip(next());
-    found.ok_or_else(|| AuthError::new("the credentials for the bus are not readable"))
+    found.ok_or_else(|| {
+        AuthError::new(
+            "invalid credentials for the bus; expected a `.creds` file with a JWT and a seed",
+        )
+    })
 }
 
 impl fmt::Debug for NatsAuth {
@@ -176,7 +179,7 @@ mod tests {
         };
         for auth in [hidden, NatsAuth::File("/nowhere/bus.key".into())] {
             let error = auth.shown(b"").err().map(|error| error.to_string());
-            let error = error.expect("this shows nothing");
+            let error = error.expect("the credentials are invalid");
             assert!(!error.contains("hidden"), "{error}");
         }
     }

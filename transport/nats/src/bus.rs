@@ -1,9 +1,7 @@
-//! A node's connection to NATS: the `Bus` itself.
-//! Before it: raft's network, a door, a pump. After it: the server, then other processes.
-//! Guarantees: what `transport::conformance` checks; no call outlasts its deadline; while the
-//! connection is known to be lost, calls fail at once instead of being kept for later.
-//! Leaves to others: delivery. What was under way when the connection broke may be lost, or may
-//! still be sent when it is back.
+//! The `Bus` implementation over a NATS connection.
+//!
+//! No call outlasts its deadline. While the connection is known to be lost, publishes and requests fail immediately
+//! instead of being buffered. Messages in flight during a disconnect may be lost, or sent after the reconnect.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,14 +18,15 @@ use transport::{
 };
 
 use crate::convert;
-use crate::inbox::{Answer, Inbox};
+use crate::inbox::Inbox;
 use crate::listeners;
 use crate::options::NatsOptions;
+use crate::pending::Answer;
 use crate::resubscribe::Resubscriber;
 use crate::state::Shared;
 use crate::subscriber;
 
-/// How often a waiting call looks at the connection itself, should an event have been lost.
+/// How often a waiting call polls the connection state, in case an event was lost.
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
 
 /// A connection to NATS. Dropping it closes it.
@@ -39,8 +38,8 @@ pub struct NatsBus {
 }
 
 impl NatsBus {
-    /// Starts to connect. The server may come up later: the bus is `Disconnected` until then,
-    /// and keeps trying. Fails only on settings that are wrong in themselves.
+    /// Starts connecting in the background. The bus is `Disconnected` and keeps retrying until the server is available.
+    /// Fails only if the options are invalid.
     pub async fn connect(options: &NatsOptions) -> Result<Self, BusError> {
         let shared = Arc::new(Shared::default());
         let servers = options.servers()?;
@@ -57,8 +56,8 @@ impl NatsBus {
         })
     }
 
-    /// Waits until there is a connection. After the deadline it fails with what was last said
-    /// about why there is none; the bus goes on trying.
+    /// Waits until the bus is connected. After the deadline, fails with the last connection error; the bus keeps
+    /// retrying.
     pub async fn wait_connected(&self, deadline: Duration) -> Result<(), BusError> {
         match self.connected_by(Instant::now() + deadline).await {
             Err(BusError::Disconnected) => Err(match self.shared.last_error() {
@@ -73,32 +72,32 @@ impl NatsBus {
         }
     }
 
-    /// Whether the server asks nobody who they are. Known once there was a connection.
+    /// Returns whether the server accepts clients without authentication. Always `false` before the first connection.
     #[must_use]
     pub fn lets_everyone_in(&self) -> bool {
         let server = self.client.server_info();
         !server.version.is_empty() && !server.auth_required
     }
 
-    /// Waits until those who watch the state know of the connection too.
+    /// Waits until state watchers have seen the connection too.
     async fn announce(&self) {
         let mut state = self.shared.watch();
         let told = state.wait_for(|state| *state != BusState::Disconnected);
         if timeout(LOOK_AGAIN, told).await.is_err() && self.now() == BusState::Connected {
-            // The library drops events when there are too many.
+            // The client library drops events under load.
             self.shared.set(BusState::Connected);
         }
     }
 
-    /// Messages that the client library dropped before they reached any subscriber's queue,
-    /// over all subscriptions. Not 0 only where the runtime cannot keep up; under a flood the
-    /// library tells of some drops only, so it is a sign and not a count.
+    /// Returns the number of messages that the client library dropped before they reached a subscription's queue.
+    /// Nonzero only if the runtime cannot keep up. Under heavy load the library reports only some drops, so this is a
+    /// lower bound.
     #[must_use]
     pub fn overruns(&self) -> u64 {
         self.shared.overruns()
     }
 
-    /// The state of the connection itself, which may be ahead of the last event.
+    /// Returns the current connection state, which may be newer than the last event.
     fn now(&self) -> BusState {
         if self.shared.is_closed() {
             return BusState::Closed;
@@ -117,7 +116,7 @@ impl NatsBus {
         }
     }
 
-    /// Refuses a message that cannot be sent now.
+    /// Fails if the bus is not connected or the message is too large.
     fn check(&self, headers: &Headers, payload: &Bytes) -> Result<(), BusError> {
         self.check_state()?;
         let bytes = headers.wire_bytes() + payload.len();
@@ -142,8 +141,8 @@ impl NatsBus {
         }
     }
 
-    /// Waits until the server has handled all that was sent before, by a message to ourselves:
-    /// `flush` only empties the client's own buffer.
+    /// Waits until the server has processed everything sent so far, by sending a message to this client. `flush` only
+    /// empties the client's own buffer.
     async fn barrier(&self, until: Instant) -> Result<(), BusError> {
         loop {
             self.connected_by(until).await?;
@@ -154,17 +153,17 @@ impl NatsBus {
                 .map_err(|error| self.failed(&error))?;
             match timeout_at(until, &mut ticket.answer).await {
                 Ok(Ok(_)) => return Ok(()),
-                // The connection broke meanwhile; it is tried again when it is back.
+                // The connection was lost; retry after the reconnect.
                 Ok(Err(_)) => tokio::task::yield_now().await,
                 Err(_) => return Err(BusError::Disconnected),
             }
         }
     }
 
-    /// What a failed publish means.
+    /// Converts a publish error.
     fn failed(&self, error: &PublishError) -> BusError {
         match error.kind() {
-            // The task of the connection has ended, which it does only after a close.
+            // The connection task ends only after a close.
             PublishErrorKind::Send => BusError::Closed,
             PublishErrorKind::MaxPayloadExceeded | PublishErrorKind::InvalidSubject => {
                 BusError::Refused {
@@ -315,10 +314,10 @@ impl Bus for NatsBus {
                 if last == Some(BusState::Closed) {
                     return None;
                 }
-                let now = *state.borrow_and_update();
-                if last != Some(now) {
-                    last = Some(now);
-                    return Some((now, (state, last)));
+                let current = *state.borrow_and_update();
+                if last != Some(current) {
+                    last = Some(current);
+                    return Some((current, (state, last)));
                 }
                 state.changed().await.ok()?;
             }
@@ -332,7 +331,7 @@ impl Bus for NatsBus {
 
     fn close(&self) -> BusFuture<'_, ()> {
         Box::pin(async move {
-            // Errors here say that the connection has ended already.
+            // Errors here only mean that the connection has already ended.
             if self.check_state().is_ok() {
                 let _ = timeout(self.call_deadline, self.client.flush()).await;
             }

@@ -1,7 +1,7 @@
-//! Credentials that stand in the URL of a server: `nats://USER:PASSWORD@HOST` or `nats://TOKEN@HOST`.
-//! Before it: the URLs of `options`. After it: the client library, which does not read them there.
-//! Guarantees: what is shown of a URL has no secret in it, also where the URL is none.
-//! Leaves to others: sending them.
+//! Extracts credentials from server URLs, which the client library ignores: `nats://USER:PASSWORD@HOST` or
+//! `nats://TOKEN@HOST`.
+//!
+//! Errors and logs never contain the secrets, even if the URL is invalid.
 
 use std::str::FromStr;
 
@@ -11,7 +11,7 @@ use transport::BusError;
 
 use crate::auth::NatsAuth;
 
-/// The servers that URLs with commas between them name, and as whom to connect to them.
+/// Parses comma-separated URLs into servers and their common credentials.
 pub(crate) fn read(urls: &str) -> Result<(Vec<ServerAddr>, NatsAuth), BusError> {
     let refused = |why: String| BusError::Refused {
         reason: format!("`{}`: {why}", shown(urls)),
@@ -28,7 +28,7 @@ pub(crate) fn read(urls: &str) -> Result<(Vec<ServerAddr>, NatsAuth), BusError> 
         let own = auth_of(&server).map_err(refused)?;
         if auth.get_or_insert_with(|| own.clone()) != &own {
             return Err(refused(
-                "the servers of one bus take the same credentials: write them in each URL"
+                "all servers of the bus must use the same credentials; repeat them in each URL"
                     .to_owned(),
             ));
         }
@@ -40,7 +40,7 @@ pub(crate) fn read(urls: &str) -> Result<(Vec<ServerAddr>, NatsAuth), BusError> 
 fn auth_of(server: &ServerAddr) -> Result<NatsAuth, String> {
     let plain = |text: &str| {
         let decoded = percent_decode_str(text).decode_utf8();
-        let decoded = decoded.map_err(|_| "the credentials are no UTF-8".to_owned());
+        let decoded = decoded.map_err(|_| "the credentials are not valid UTF-8".to_owned());
         decoded.map(std::borrow::Cow::into_owned)
     };
     Ok(match (server.username(), server.password()) {
@@ -53,15 +53,15 @@ fn auth_of(server: &ServerAddr) -> Result<NatsAuth, String> {
     })
 }
 
-/// The server alone: the library writes its address into errors.
+/// Removes the credentials, because the library includes the address in its errors.
 fn without(server: ServerAddr) -> Result<ServerAddr, String> {
     let mut url = server.into_inner();
     let removed = url.set_username("").and_then(|()| url.set_password(None));
-    removed.map_err(|()| "it names no host".to_owned())?;
+    removed.map_err(|()| "the URL has no host".to_owned())?;
     ServerAddr::from_url(url).map_err(|error| error.to_string())
 }
 
-/// URLs as they may be logged: `…` stands for credentials.
+/// Replaces the credentials in URLs with `…`, for logging.
 #[must_use]
 pub fn shown(urls: &str) -> String {
     let parts = urls.split("://").map(|part| match part.rsplit_once('@') {

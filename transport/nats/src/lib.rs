@@ -1,9 +1,8 @@
-//! The bus over NATS: what nodes of a cluster and external services share.
-//! Before it on a message's way: a `publish` or `request`. After it: a NATS server, then the
-//! subscription of another process.
-//! Guarantees: every call ends in time; a lost connection is noticed, told and restored; drops
-//! are counted; a new subscription is known to the server before it is handed out.
-//! Leaves to others: delivery. Core NATS is at most once; see `docs/decisions/0002-nats-bus.md`.
+//! A `Bus` over NATS, shared by the nodes of a cluster and external services.
+//!
+//! Every call has a deadline. A lost connection is detected, reported and restored. Drops are counted. `subscribe`
+//! returns only after the server has registered the subscription. Core NATS delivers at most once; see
+//! `docs/decisions/0002-nats-bus.md`.
 
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used))]
@@ -16,6 +15,7 @@ mod inbox;
 pub mod limits;
 mod listeners;
 mod options;
+mod pending;
 mod reach;
 mod refusals;
 mod resubscribe;

@@ -1,7 +1,7 @@
-//! Who listens to a subject, as the servers tell: a message that is only traced reaches nobody.
-//! Before it: `NatsBus::listeners`. After it: the servers' reports on where they would have sent it.
-//! Guarantees: nothing is sent to a server that would deliver the message; those know no trace.
-//! Leaves to others: how many members a queue group has, which no server says.
+//! Finds the subscribers of a subject with NATS message tracing, which delivers nothing.
+//!
+//! Servers without tracing would deliver the message, so nothing is sent to them. Servers do not report the size of a
+//! queue group.
 
 use async_nats::{Client, HeaderMap};
 use futures::StreamExt;
@@ -11,27 +11,26 @@ use transport::{BusError, Listeners, Subject};
 
 use crate::limits::TRACE_DEADLINE;
 
-/// The first version whose servers trace messages.
+/// The first server version that supports message tracing.
 const TRACES_SINCE: (u64, u64) = (2, 11);
 
-/// What one server did with the message.
+/// One server's trace report.
 #[derive(Deserialize)]
 struct Report {
     events: Vec<Event>,
 }
 
-/// One step of it.
 #[derive(Deserialize)]
 struct Event {
     #[serde(rename = "type")]
     kind: String,
-    /// Set where another server goes on, which then reports too.
+    /// Set if the message is forwarded to another server, which sends its own report.
     hop: Option<String>,
     sub: Option<String>,
     queue: Option<String>,
 }
 
-/// Who listens; none where the server cannot say it.
+/// Returns the subscribers of a subject, or `None` if the server cannot report them.
 pub(crate) async fn of(client: &Client, subject: &Subject) -> Result<Option<Listeners>, BusError> {
     if !traces(&client.server_info().version) {
         return Ok(None);
@@ -53,7 +52,7 @@ pub(crate) async fn of(client: &Client, subject: &Subject) -> Result<Option<List
     let (mut expected, mut heard) = (1, 0);
     while heard < expected {
         let Ok(Some(message)) = timeout_at(until, reports.next()).await else {
-            // Without the first report nothing is known; a later one may come from a server that traces nothing.
+            // A later report may be missing because that server does not support tracing, so return the partial result.
             return Ok((heard > 0).then_some(listeners));
         };
         let Ok(report) = serde_json::from_slice::<Report>(&message.payload) else {
@@ -64,7 +63,7 @@ pub(crate) async fn of(client: &Client, subject: &Subject) -> Result<Option<List
             match (&event.hop, &event.queue, &event.sub) {
                 (Some(_), ..) => expected += 1,
                 (None, Some(group), _) => listeners.groups.push(group.clone()),
-                // Whoever listens to everything is no service.
+                // A subscription to all subjects is a monitor, not a service.
                 (None, None, Some(sub)) if sub == ">" => {}
                 (None, None, _) => listeners.alone += 1,
             }
@@ -75,7 +74,7 @@ pub(crate) async fn of(client: &Client, subject: &Subject) -> Result<Option<List
     Ok(Some(listeners))
 }
 
-/// Whether a server of this version traces messages.
+/// Returns whether this server version supports message tracing.
 fn traces(version: &str) -> bool {
     let mut numbers = version.split('.').map(|number| number.parse().unwrap_or(0));
     let version = (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0));

@@ -1,7 +1,4 @@
-//! How to reach the NATS server, and as whom.
-//! Before it: the node's configuration. After it: `NatsBus::connect`.
-//! Guarantees: secrets never show in `Debug`; a bad setting is named when it is used.
-//! Leaves to others: what the server is shown (`auth`).
+//! Connection settings for the NATS server. Secrets never appear in `Debug` output.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -15,8 +12,7 @@ use transport::BusError;
 use crate::auth::NatsAuth;
 use crate::credentials;
 use crate::limits::{
-    CALL_DEADLINE, CLIENT_QUEUE_MESSAGES, CONNECT_DEADLINE, PING_INTERVAL, RECONNECT_DELAY_MAX,
-    RECONNECT_DELAY_MIN, SEND_QUEUE_MESSAGES,
+    CALL_DEADLINE, CLIENT_QUEUE_MESSAGES, CONNECT_DEADLINE, PING_INTERVAL, SEND_QUEUE_MESSAGES,
 };
 use crate::reach;
 use crate::state::Shared;
@@ -24,36 +20,36 @@ use crate::state::Shared;
 /// Settings of a connection.
 #[derive(Clone)]
 pub struct NatsOptions {
-    /// One URL or several with commas between: `nats://host:port` or `tls://host:port`, with `user:password@` or
-    /// `token@` before the host where the server asks for them.
+    /// One or more comma-separated URLs: `nats://host:port` or `tls://host:port`, optionally with `user:password@` or
+    /// `token@` before the host.
     pub url: String,
-    /// Shown by the server in its list of connections.
+    /// The name in the server's list of connections.
     pub client_name: String,
-    /// As whom to connect.
+    /// The credentials.
     pub auth: NatsAuth,
-    /// Refuses to go on without TLS.
+    /// Whether to reject a server without TLS.
     pub tls_required: bool,
-    /// Certificates of the authority that signed the server's, in PEM; the system's otherwise.
+    /// PEM file with the authority that signed the server's certificate. Defaults to the system's roots.
     pub tls_authority_file: Option<PathBuf>,
-    /// Certificate and key of this node, in PEM, where the server asks for them.
+    /// PEM files with this node's certificate and key, if the server requires them.
     pub tls_client_files: Option<(PathBuf, PathBuf)>,
-    /// Longest wait for a publish to be taken, or for a subscription to be ready.
+    /// Timeout for queueing a publish or establishing a subscription.
     pub call_deadline: Duration,
-    /// What the subjects begin with at which this connection takes answers.
+    /// The prefix of this connection's reply subjects.
     pub inbox: String,
 }
 
-/// What a URL says of the server.
+/// Properties of the server URLs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Server {
-    /// Whether only this machine reaches it by that address.
+    /// Whether all hosts are loopback addresses.
     pub is_local: bool,
-    /// Whether the URL names nobody who connects.
+    /// Whether the URLs contain no credentials.
     pub is_anonymous: bool,
 }
 
 impl NatsOptions {
-    /// A connection to `url` with the defaults.
+    /// Returns the default options for `url`.
     #[must_use]
     pub fn new(url: impl Into<String>) -> Self {
         Self {
@@ -68,10 +64,10 @@ impl NatsOptions {
         }
     }
 
-    /// What the URL says of the server.
+    /// Returns the properties of the server URLs.
     ///
     /// # Errors
-    /// It is none.
+    /// Fails if a URL is invalid.
     pub fn server(&self) -> Result<Server, BusError> {
         let (servers, auth) = credentials::read(&self.url)?;
         let is_local = |server: &ServerAddr| {
@@ -84,12 +80,11 @@ impl NatsOptions {
         })
     }
 
-    /// The servers that the URL names.
     pub(crate) fn servers(&self) -> Result<Vec<ServerAddr>, BusError> {
         Ok(credentials::read(&self.url)?.0)
     }
 
-    /// What the client library is told.
+    /// Builds the options for the client library.
     pub(crate) fn connect_options(&self, shared: &Arc<Shared>) -> Result<ConnectOptions, BusError> {
         let [events, delays, reach] = [(); 3].map(|()| Arc::clone(shared));
         let mut options = self
@@ -106,11 +101,11 @@ impl NatsOptions {
             .require_tls(self.tls_required)
             .reconnect_to_server_callback(move |servers, _| {
                 let reached = reach::wait_until_reached(servers, Arc::clone(&reach));
-                // In a task of its own, since the library asks more of a future than the kernel's calls give.
+                // Spawn a task, because the probe's future does not meet the library's trait bounds.
                 let reached = tokio::spawn(reached);
                 async move {
                     let _ = reached.await;
-                    // The library chooses one.
+                    // Let the library choose the server.
                     None
                 }
             })
@@ -128,30 +123,19 @@ impl NatsOptions {
         Ok(options)
     }
 
-    /// Options that show the server who connects, at each connection anew.
+    /// Returns options that load the credentials on each connection attempt.
     fn authenticated(&self) -> Result<ConnectOptions, BusError> {
         let auth = match &self.auth {
             NatsAuth::None => credentials::read(&self.url)?.1,
             given => given.clone(),
         };
-        // Known to be wrong before the first connection.
+        // Report invalid credentials before the first connection.
         auth.shown(b"").map_err(|error| BusError::Refused {
             reason: error.to_string(),
         })?;
         Ok(ConnectOptions::with_auth_callback(move |nonce| {
             std::future::ready(auth.shown(&nonce))
         }))
-    }
-}
-
-/// The wait before an attempt to connect: none before the first, then doubling to the maximum.
-pub(crate) fn reconnect_delay(attempt: usize) -> Duration {
-    match u32::try_from(attempt.saturating_sub(2)) {
-        _ if attempt <= 1 => Duration::ZERO,
-        Ok(doublings) if doublings < 16 => {
-            (RECONNECT_DELAY_MIN * 2u32.pow(doublings)).min(RECONNECT_DELAY_MAX)
-        }
-        _ => RECONNECT_DELAY_MAX,
     }
 }
 
@@ -169,15 +153,6 @@ impl fmt::Debug for NatsOptions {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn delays_grow_to_the_maximum_and_stay_there() {
-        let delays: Vec<u128> = (0..9)
-            .map(|attempt| reconnect_delay(attempt).as_millis())
-            .collect();
-        assert_eq!(delays, [0, 0, 10, 20, 40, 50, 50, 50, 50]);
-        assert_eq!(reconnect_delay(usize::MAX), RECONNECT_DELAY_MAX);
-    }
 
     #[test]
     fn several_urls_are_read_and_a_bad_one_is_named() {

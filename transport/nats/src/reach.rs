@@ -1,10 +1,8 @@
-//! Whether a server of the bus can be reached at all, looked at before each attempt to connect.
-//! Before it: the client library, which lost its connection. After it: its own attempt.
-//! Guarantees: an attempt begins soon after a server is reached again; where a server refuses, the library is left to say
-//! so. Leaves to others: which server is taken, and everything that is said to it (the client library).
+//! Probes the NATS servers with TCP connects before each connection attempt of the client library.
 //!
-//! Why: the kernel repeats a lost packet of a new connection after a second, and then after twice as long each time. The
-//! library's attempt has that in it, and may take as long as certificates and a busy server need.
+//! The kernel retransmits a lost SYN after one second and then doubles the delay, and the library's timeout must be
+//! long enough for TLS and a busy server. Frequent probes let the real attempt start as soon as a server is reachable.
+//! A refused connection counts as reachable, so that the library reports the error.
 
 use std::future::{pending, ready};
 use std::net::SocketAddr;
@@ -18,11 +16,11 @@ use tokio::time::timeout;
 use crate::limits::{CONNECT_DEADLINE, REACH_EVERY};
 use crate::state::Shared;
 
-/// Addresses that are asked at a time.
+/// Maximum number of addresses probed concurrently.
 const TOGETHER: usize = 16;
 
-/// Waits until a server answers, or the bus is closed. Each is asked again before its time is over: whichever question
-/// comes through is enough.
+/// Waits until a server is reachable or the bus is closed. Starts new probes while earlier ones are pending; the first
+/// success wins.
 pub(crate) async fn wait_until_reached(servers: Vec<Server>, shared: Arc<Shared>) {
     let mut asked = FuturesUnordered::new();
     while !shared.is_closed() {
@@ -34,7 +32,7 @@ pub(crate) async fn wait_until_reached(servers: Vec<Server>, shared: Arc<Shared>
         };
         match timeout(REACH_EVERY, answered).await {
             Ok(()) => return,
-            Err(_) => shared.error(Some("no server of the bus answers".to_owned())),
+            Err(_) => shared.error(Some("no server of the bus is reachable".to_owned())),
         }
     }
 }
@@ -47,19 +45,19 @@ async fn any_answers(servers: Vec<Server>) -> bool {
 async fn answers(server: ServerAddr) -> bool {
     let addresses: Vec<SocketAddr> = match server.socket_addrs().await {
         Ok(addresses) => addresses.collect(),
-        // The library says what is wrong with the name.
+        // Let the library report the resolution error.
         Err(_) => return true,
     };
     let asked = stream::iter(addresses).map(is_there);
     std::pin::pin!(asked.buffer_unordered(TOGETHER).any(ready)).await
 }
 
-/// Whether there is a kernel that takes or refuses a connection.
+/// Returns whether the host accepts or refuses a connection.
 async fn is_there(address: SocketAddr) -> bool {
     use std::io::ErrorKind::{HostUnreachable, NetworkUnreachable, TimedOut};
     match timeout(CONNECT_DEADLINE, TcpStream::connect(address)).await {
         Ok(Ok(_)) => true,
-        // Nobody has refused.
+        // Any other error means that the host responded.
         Ok(Err(error)) => !matches!(
             error.kind(),
             HostUnreachable | NetworkUnreachable | TimedOut
@@ -82,7 +80,10 @@ mod tests {
         let listening = listener.local_addr().unwrap();
         assert!(is_there(listening).await);
         drop(listener);
-        assert!(is_there(listening).await, "it refuses");
+        assert!(
+            is_there(listening).await,
+            "a refused connection counts as reachable"
+        );
         assert!(answers(format!("nats://{listening}").parse().unwrap()).await);
     }
 

@@ -1,7 +1,7 @@
-//! Remembers which subscriptions the server has refused.
+//! Tracks the subscriptions that the server has rejected.
 //!
-//! A server reports a refusal only as an error of the whole connection, and then forgets the subscription. It does the
-//! same when a reload of its configuration withdraws a permission.
+//! A server reports a rejection only as an error of the whole connection, and then drops the subscription. It does the
+//! same when a configuration reload withdraws a permission.
 
 use std::collections::BTreeMap;
 
@@ -10,15 +10,15 @@ use tokio::time::Instant;
 
 use crate::limits::REFUSAL_LIFETIME;
 
-/// When each pattern was last refused.
+/// When each pattern was last rejected.
 pub(crate) type Refused = BTreeMap<String, Instant>;
 
-/// The recent refusals of one connection.
+/// The recent rejections of one connection.
 #[derive(Default)]
 pub(crate) struct Refusals(watch::Sender<Refused>);
 
 impl Refusals {
-    /// Records a server error if it refuses a subscription, and returns whether it does.
+    /// Records a server error if it rejects a subscription, and returns whether it does.
     pub(crate) fn record(&self, error: &str) -> bool {
         let Some(pattern) = refused_pattern(error) else {
             return false;
@@ -26,13 +26,13 @@ impl Refusals {
         self.0.send_modify(|refused| {
             refused.retain(|_, at| at.elapsed() < REFUSAL_LIFETIME);
             if refused.insert(pattern, Instant::now()).is_none() {
-                tracing::warn!(error, "the bus refuses a subscription; it is retried");
+                tracing::warn!(error, "the bus rejected a subscription; retrying");
             }
         });
         true
     }
 
-    /// The patterns that are refused at the moment.
+    /// Returns the patterns that are currently rejected.
     pub(crate) fn current(&self) -> Vec<String> {
         let refused = self.0.borrow();
         let recent = refused
@@ -46,7 +46,8 @@ impl Refusals {
     }
 }
 
-/// The pattern in `Permissions Violation for Subscription to "PATTERN"`, which may go on to name a queue group.
+/// Extracts the pattern from `Permissions Violation for Subscription to "PATTERN"`, which may be followed by a queue
+/// group.
 fn refused_pattern(error: &str) -> Option<String> {
     let (_, quoted) = error.split_once("Violation for Subscription to ")?;
     let mut strings = serde_json::Deserializer::from_str(quoted).into_iter::<String>();

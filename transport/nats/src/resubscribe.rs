@@ -1,4 +1,4 @@
-//! A subscription of the client library that subscribes again after the server has refused it.
+//! A NATS subscription that resubscribes after the server has rejected it.
 
 use async_nats::{Client, Message, SubscribeError, Subscriber};
 use futures::StreamExt;
@@ -16,7 +16,7 @@ pub(crate) struct Resubscriber {
     refusals: watch::Receiver<Refused>,
     subscriber: Subscriber,
     subscribed_at: Instant,
-    /// Whether `subscriber` has been unsubscribed, and is replaced when it is empty.
+    /// Whether `subscriber` was unsubscribed and will be replaced once it is drained.
     is_ending: bool,
 }
 
@@ -26,7 +26,7 @@ impl Resubscriber {
         (pattern, queue_group): (String, Option<String>),
         refusals: &Refusals,
     ) -> Result<Self, SubscribeError> {
-        // Both precede the subscription, so that no refusal of it is missed.
+        // Take both before subscribing, so that no rejection is missed.
         let (refusals, subscribed_at) = (refusals.watch(), Instant::now());
         Ok(Self {
             subscriber: subscribe(client, pattern.clone(), queue_group.clone()).await?,
@@ -39,11 +39,11 @@ impl Resubscriber {
         })
     }
 
-    /// The next message, or `None` once the connection is closed.
+    /// Returns the next message, or `None` once the connection is closed.
     pub(crate) async fn next(&mut self) -> Option<Message> {
         loop {
             if self.is_ending {
-                // A reconnect may have restored the old subscription. What it has received is delivered first.
+                // A reconnect may have restored the old subscription, so deliver its messages first.
                 if let Some(message) = self.subscriber.next().await {
                     return Some(message);
                 }

@@ -1,7 +1,7 @@
-//! What the client library reports: connected or not, errors, overruns.
-//! Before it: events of the connection. After it: `bus`, and whoever watches its state.
-//! Guarantees: a lost connection fails all open requests at once.
-//! Leaves to others: the connection itself (the client library).
+//! Tracks the connection state, errors and overruns that the client library reports, and computes the reconnect
+//! backoff.
+//!
+//! A lost connection immediately fails all pending requests.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -11,12 +11,11 @@ use async_nats::Event;
 use tokio::sync::watch;
 use transport::BusState;
 
-use crate::inbox::Pending;
-use crate::limits::REFUSED_DELAY;
-use crate::options::reconnect_delay;
+use crate::limits::{RECONNECT_DELAY_MAX, RECONNECT_DELAY_MIN, REFUSED_DELAY};
+use crate::pending::Pending;
 use crate::refusals::Refusals;
 
-/// What a bus and the callbacks of its connection share.
+/// The state that a bus shares with the callbacks of its connection.
 pub(crate) struct Shared {
     state: watch::Sender<BusState>,
     closed: AtomicBool,
@@ -26,10 +25,10 @@ pub(crate) struct Shared {
     pub(crate) refusals: Refusals,
 }
 
-/// The wait of a connection that nobody needs any more, and that the library still retries.
+/// The backoff after the bus is closed, since the library keeps retrying.
 const ABANDONED_DELAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Whether the server did not let this node in. Its keys have to change before it will, which takes people.
+/// Returns whether the server rejected the credentials. That needs an operator, so fast retries are pointless.
 fn is_refusal(error: &str) -> bool {
     error.to_ascii_lowercase().contains("authorization")
 }
@@ -48,7 +47,7 @@ impl Default for Shared {
 }
 
 impl Shared {
-    /// Takes note of an event of the connection.
+    /// Handles a connection event.
     pub(crate) fn on_event(&self, event: &Event) {
         match event {
             Event::Connected => {
@@ -63,18 +62,18 @@ impl Shared {
             }
             Event::SlowConsumer(_) => {
                 let overruns = self.overruns.fetch_add(1, Ordering::Relaxed) + 1;
-                // One line for each doubling, because these come by the thousand.
+                // These events come by the thousand, so log only at powers of two.
                 if overruns.is_power_of_two() {
                     tracing::warn!(
                         overruns,
-                        "messages of the bus were lost: the node is too busy"
+                        "bus messages dropped because the node is overloaded"
                     );
                 }
             }
-            Event::LameDuckMode => tracing::info!("the server of the bus shuts down soon"),
+            Event::LameDuckMode => tracing::info!("the bus server is about to shut down"),
             Event::ServerError(error) if self.refusals.record(&error.to_string()) => {}
             Event::ServerError(error) => {
-                tracing::warn!(%error, "the server of the bus reports an error");
+                tracing::warn!(%error, "the bus server reported an error");
                 self.error(Some(error.to_string()));
             }
             Event::ClientError(error) => self.error(Some(error.to_string())),
@@ -82,7 +81,7 @@ impl Shared {
         }
     }
 
-    /// The wait before an attempt to connect.
+    /// Returns the backoff before a connection attempt.
     pub(crate) fn reconnect_delay(&self, attempt: usize) -> Duration {
         if self.is_closed() {
             return ABANDONED_DELAY;
@@ -104,7 +103,7 @@ impl Shared {
         });
     }
 
-    /// Closes for good.
+    /// Closes the bus permanently.
     pub(crate) fn close(&self) {
         self.closed.store(true, Ordering::Release);
         self.set(BusState::Closed);
@@ -119,13 +118,13 @@ impl Shared {
         self.state.subscribe()
     }
 
-    /// Messages that the client library dropped before they reached a subscriber's queue, as far
-    /// as it told: under a flood it tells of some only.
+    /// Returns a lower bound of the messages that the client library dropped before they reached a subscription's
+    /// queue.
     pub(crate) fn overruns(&self) -> u64 {
         self.overruns.load(Ordering::Relaxed)
     }
 
-    /// What was last said about why there is no connection.
+    /// Returns the last connection error.
     pub(crate) fn last_error(&self) -> Option<String> {
         self.last_error
             .lock()
@@ -138,10 +137,35 @@ impl Shared {
             .last_error
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
-        // Attempts repeat several times a second; the same complaint is written once.
+        // Attempts repeat several times per second, so log each distinct error once.
         if let Some(error) = error.as_ref().filter(|error| last.as_ref() != Some(error)) {
             tracing::warn!(%error, "cannot connect to the bus");
         }
         *last = error;
+    }
+}
+
+/// Returns the backoff before a connection attempt: none before the first, then doubling up to the maximum.
+fn reconnect_delay(attempt: usize) -> Duration {
+    match u32::try_from(attempt.saturating_sub(2)) {
+        _ if attempt <= 1 => Duration::ZERO,
+        Ok(doublings) if doublings < 16 => {
+            (RECONNECT_DELAY_MIN * 2u32.pow(doublings)).min(RECONNECT_DELAY_MAX)
+        }
+        _ => RECONNECT_DELAY_MAX,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn delays_grow_to_the_maximum_and_stay_there() {
+        let delays: Vec<u128> = (0..9)
+            .map(|attempt| reconnect_delay(attempt).as_millis())
+            .collect();
+        assert_eq!(delays, [0, 0, 10, 20, 40, 50, 50, 50, 50]);
+        assert_eq!(reconnect_delay(usize::MAX), RECONNECT_DELAY_MAX);
     }
 }

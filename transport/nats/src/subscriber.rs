@@ -1,9 +1,7 @@
-//! The receiving end of a subscription: moves messages from the client library into a queue of
-//! the subscriber's own capacity.
-//! Before it: the connection. After it: `transport::Subscription`.
-//! Guarantees: every drop is counted for the subscription that lost it (the library only reports
-//! drops as events, which get lost themselves); dropping it unsubscribes.
-//! Leaves to others: subscribing (`bus`).
+//! The receiving end of a subscription: moves messages from the client library into a queue with the subscriber's
+//! capacity.
+//!
+//! This lets each subscription count its drops. The library reports drops only as events, which can themselves be lost.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -17,13 +15,13 @@ use transport::{BusMessage, BusState, DropCounter, Subscription};
 use crate::convert;
 use crate::resubscribe::Resubscriber;
 
-/// Messages of one subscription.
+/// Dropping it unsubscribes.
 struct Queue {
     messages: mpsc::Receiver<BusMessage>,
     mover: AbortHandle,
 }
 
-/// Starts moving messages; ends with the bus, or when the subscription is dropped.
+/// Spawns the task that moves messages until the bus closes or the subscription is dropped.
 pub(crate) fn subscription(
     from: Resubscriber,
     capacity: usize,
@@ -32,8 +30,8 @@ pub(crate) fn subscription(
     let capacity = capacity.clamp(1, tokio::sync::Semaphore::MAX_PERMITS);
     let (sender, messages) = mpsc::channel(capacity);
     let drops = DropCounter::default();
-    // The connection hands over tens of thousands of messages at a time, and drops what the mover
-    // leaves; so the mover takes all there is instead of yielding after the usual 128.
+    // The connection delivers tens of thousands of messages at a time and drops those that do not fit, so drain them
+    // all instead of yielding after tokio's usual 128.
     let moving = unconstrained(move_messages(from, sender, drops.clone(), state));
     let moving = tokio::spawn(moving);
     let queue = Queue {
@@ -64,7 +62,7 @@ async fn move_messages(
                 drops.add_one();
                 if drops.get().is_power_of_two() {
                     let (subject, dropped) = (message.subject, drops.get());
-                    tracing::warn!(%subject, dropped, "a subscription is full and drops messages");
+                    tracing::warn!(%subject, dropped, "subscription queue full; dropping messages");
                 }
             }
             Err(mpsc::error::TrySendError::Closed(_)) => return,
@@ -82,7 +80,7 @@ impl Stream for Queue {
 
 impl Drop for Queue {
     fn drop(&mut self) {
-        // Ending the task drops the library's subscriber, which unsubscribes.
+        // Aborting the task drops the library's subscriber, which unsubscribes.
         self.mover.abort();
     }
 }

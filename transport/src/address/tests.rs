@@ -1,4 +1,4 @@
-//! Which addresses are valid, how they print, and that decoding checks them too.
+//! Tests the validation, formatting and decoding of addresses.
 
 use proptest::prelude::*;
 
@@ -68,7 +68,7 @@ fn decoding_checks_what_it_reads() {
 
 proptest! {
     #[test]
-    fn what_is_printed_parses_back(name in "[^/\\p{Cc}]{1,20}", key in proptest::option::of("\\PC{1,20}")) {
+    fn the_string_form_round_trips(name in "[^/\\p{Cc}]{1,20}", key in proptest::option::of("\\PC{1,20}")) {
         let address = Address::new(Namespace::default(), name, key).unwrap();
         prop_assert_eq!(parse(&address.to_string()), Ok(address));
     }

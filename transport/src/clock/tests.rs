@@ -1,4 +1,4 @@
-//! The hybrid clock only goes forward, and its printed form parses back.
+//! Tests that the hybrid clock is monotonic and that its string form round-trips.
 
 use proptest::prelude::*;
 
@@ -48,7 +48,7 @@ fn the_largest_time_prints_and_parses() {
 
 proptest! {
     #[test]
-    fn ticks_and_merges_are_later_than_all_that_was_given(
+    fn ticks_and_merges_are_later_than_their_inputs(
         here in 0..u64::MAX - 1, seen in 0..u64::MAX - 1, wall in 0..=MILLIS_MAX,
     ) {
         let (here, seen) = (HybridTime::from_packed(here), HybridTime::from_packed(seen));

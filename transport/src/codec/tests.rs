@@ -1,4 +1,4 @@
-//! The codec is total: every input is decoded or refused with the error that fits.
+//! Tests that every input is either decoded or rejected with the right error.
 
 use proptest::prelude::*;
 
@@ -73,7 +73,7 @@ fn a_length_that_lies_takes_no_memory() {
 
 proptest! {
     #[test]
-    fn any_bytes_are_decoded_or_refused(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
+    fn any_bytes_are_decoded_or_rejected(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
         let mut versioned = vec![VERSION];
         versioned.extend(&bytes);
         for bytes in [&bytes, &versioned] {

@@ -1,8 +1,8 @@
-//! The suite that every adapter of the bus passes: what a `Bus` promises, as tests.
-//! Before it: an adapter's test, which gives a `Harness` and calls `bus_conformance!`. After it:
-//! nothing; a broken promise panics with what was expected.
-//! Guarantees: asks for no runtime; waits for conditions with a deadline, never for a time.
-//! Leaves to others: faults, which differ between adapters (restart of a server, partitions).
+//! The conformance suite that every `Bus` implementation must pass.
+//!
+//! An adapter's tests implement `Harness` and call `bus_conformance!`. Each check uses its own subjects, needs no
+//! particular runtime, and waits for conditions with a deadline. Faults such as server restarts and partitions are
+//! tested by each adapter.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,43 +23,43 @@ pub use publish::*;
 pub use request::*;
 pub use subscriptions::*;
 
-/// What the suite needs of an adapter and its runtime.
+/// The adapter and runtime under test.
 pub trait Harness: Send + Sync {
-    /// A connected bus, with every call a new one of one and the same network.
+    /// Returns a new connected bus. All buses belong to the same network.
     fn bus(&self) -> BoxFuture<'_, Arc<dyn Bus>>;
 
-    /// Waits on the runtime of the test.
+    /// Sleeps on the test's runtime.
     fn sleep(&self, time: Duration) -> BoxFuture<'static, ()>;
 }
 
-/// Longest wait for anything that should happen.
+/// Timeout for anything that is expected to happen.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// Makes a test of every promise. The expression makes a new `Harness` for each; it may await.
+/// Defines a test for every conformance check. The expression creates a new `Harness` for each test and may await.
 #[macro_export]
 macro_rules! bus_conformance {
     ($harness:expr) => {
         $crate::bus_conformance!(@tests $harness;
             keeps_the_order_of_a_publisher,
             reaches_every_subscription_once,
-            hears_its_own_messages,
+            receives_its_own_messages,
             matches_wildcards,
             carries_headers_and_bytes,
-            refuses_what_is_too_large,
-            takes_what_just_fits,
-            answers_requests,
+            rejects_an_oversized_message,
+            accepts_a_message_of_the_maximum_size,
+            delivers_replies,
             keeps_concurrent_requests_apart,
-            sends_answers_where_they_are_awaited,
-            tells_who_listens_without_a_word_to_them,
+            delivers_replies_to_the_reply_subject,
+            lists_subscribers_without_messaging_them,
             ends_a_request_at_its_deadline,
-            tells_that_nobody_listens,
-            refuses_to_answer_what_asks_for_no_answer,
-            forgets_a_request_that_is_given_up,
+            reports_no_responders,
+            rejects_a_reply_without_a_reply_subject,
+            discards_a_cancelled_request,
             listens_as_soon_as_subscribed,
             shares_messages_in_a_queue_group,
             stops_listening_when_dropped,
-            counts_what_a_slow_consumer_loses,
-            hands_over_what_waits_in_batches,
+            counts_the_drops_of_a_slow_consumer,
+            receives_queued_messages_in_batches,
             ends_when_closed,
         );
     };
@@ -93,7 +93,7 @@ fn read_number(message: &BusMessage) -> u32 {
 
 async fn publish(bus: &Arc<dyn Bus>, to: &str, payload: Bytes) {
     let sent = bus.publish(subject(to), Headers::new(), payload).await;
-    sent.expect("a connected bus takes a message");
+    sent.expect("a connected bus accepts a message");
 }
 
 async fn subscribe(bus: &Arc<dyn Bus>, to: &str) -> Subscription {
@@ -105,14 +105,14 @@ async fn subscribe_with(bus: &Arc<dyn Bus>, to: &str, options: SubscribeOptions)
     made.expect("a connected bus subscribes")
 }
 
-/// The next message; panics where none comes.
+/// Returns the next message, or panics on timeout.
 async fn next(harness: &dyn Harness, subscription: &mut Subscription) -> BusMessage {
     let received = within(harness, PATIENCE, subscription.receive()).await;
     let message = received.expect("a message that was published arrives");
     message.expect("a subscription lasts as long as its bus")
 }
 
-/// What the future gives, or nothing where it takes longer than `time`.
+/// Returns the future's output, or `None` if it takes longer than `time`.
 async fn within<T>(
     harness: &dyn Harness,
     time: Duration,
@@ -125,7 +125,7 @@ async fn within<T>(
     }
 }
 
-/// Waits until everything that was published on `bus` before has been handed out by the bus.
+/// Waits until `bus` has delivered everything that was published on it before.
 async fn settle(harness: &dyn Harness, bus: &Arc<dyn Bus>, to: &str) {
     let mut marks = subscribe(bus, to).await;
     publish(bus, to, Bytes::new()).await;

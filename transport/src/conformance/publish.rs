@@ -1,7 +1,4 @@
-//! Promises about publishing: order, every listener once, wildcards, headers, sizes.
-//! Before it: `bus_conformance!`. After it: nothing.
-//! Guarantees: each function checks one promise and uses subjects of its own.
-//! Leaves to others: requests and the life of a subscription.
+//! Conformance checks for publishing: order, fan-out, wildcards, headers and sizes.
 
 use bytes::Bytes;
 
@@ -9,7 +6,7 @@ use super::{Harness, next, number, pattern, publish, read_number, settle, subjec
 use crate::bus::BusError;
 use crate::headers::Headers;
 
-/// One publisher's messages arrive in the order in which it sent them, none left out.
+/// One publisher's messages arrive completely and in order.
 pub async fn keeps_the_order_of_a_publisher(harness: &dyn Harness) {
     let (sender, receiver) = (harness.bus().await, harness.bus().await);
     let mut subscription = subscribe(&receiver, "suite.order").await;
@@ -22,7 +19,7 @@ pub async fn keeps_the_order_of_a_publisher(harness: &dyn Harness) {
     assert_eq!(subscription.dropped(), 0);
 }
 
-/// Every subscription gets every message, on whichever bus it is.
+/// Every subscription receives every message, on any bus.
 pub async fn reaches_every_subscription_once(harness: &dyn Harness) {
     let (sender, receiver) = (harness.bus().await, harness.bus().await);
     let mut all = vec![
@@ -40,8 +37,8 @@ pub async fn reaches_every_subscription_once(harness: &dyn Harness) {
     }
 }
 
-/// A bus hears what it publishes itself.
-pub async fn hears_its_own_messages(harness: &dyn Harness) {
+/// A bus receives its own messages.
+pub async fn receives_its_own_messages(harness: &dyn Harness) {
     let bus = harness.bus().await;
     let mut subscription = subscribe(&bus, "suite.own").await;
     publish(&bus, "suite.own", number(7)).await;
@@ -51,7 +48,7 @@ pub async fn hears_its_own_messages(harness: &dyn Harness) {
     assert_eq!(message.reply, None);
 }
 
-/// `*` stands for one token, a last `>` for one or more; nothing else arrives.
+/// `*` matches one token and a final `>` matches one or more. Other messages do not arrive.
 pub async fn matches_wildcards(harness: &dyn Harness) {
     let (sender, receiver) = (harness.bus().await, harness.bus().await);
     let subjects = [
@@ -69,7 +66,7 @@ pub async fn matches_wildcards(harness: &dyn Harness) {
         "suite.wild.a.*",
         "suite.wild.a.>",
     ] {
-        // `suite.end` comes after all others and ends the list.
+        // `suite.end` is published last and marks the end.
         let mut subscription = subscribe(&receiver, wanted).await;
         let mut all = subscribe(&receiver, "suite.>").await;
         for to in subjects {
@@ -90,7 +87,7 @@ pub async fn matches_wildcards(harness: &dyn Harness) {
     }
 }
 
-/// Headers and any bytes arrive as they were sent.
+/// Headers and arbitrary bytes arrive unchanged.
 pub async fn carries_headers_and_bytes(harness: &dyn Harness) {
     let (sender, receiver) = (harness.bus().await, harness.bus().await);
     let mut subscription = subscribe(&receiver, "suite.headers").await;
@@ -113,7 +110,7 @@ pub async fn carries_headers_and_bytes(harness: &dyn Harness) {
     let sent = sender
         .publish(subject("suite.headers"), headers.clone(), bytes.clone())
         .await;
-    sent.expect("a connected bus takes a message");
+    sent.expect("a connected bus accepts a message");
     publish(&sender, "suite.headers", Bytes::new()).await;
     let message = next(harness, &mut subscription).await;
     assert_eq!((message.headers, message.payload), (headers, bytes));
@@ -121,8 +118,8 @@ pub async fn carries_headers_and_bytes(harness: &dyn Harness) {
     assert!(empty.headers.is_empty() && empty.payload.is_empty());
 }
 
-/// A message over `max_payload` is refused before it is sent, and the bus goes on.
-pub async fn refuses_what_is_too_large(harness: &dyn Harness) {
+/// A message larger than `max_payload` is rejected before it is sent, and the bus stays usable.
+pub async fn rejects_an_oversized_message(harness: &dyn Harness) {
     let bus = harness.bus().await;
     let mut subscription = subscribe(&bus, "suite.large").await;
     let max = bus.max_payload();
@@ -149,8 +146,8 @@ pub async fn refuses_what_is_too_large(harness: &dyn Harness) {
     assert_eq!(read_number(&next(harness, &mut subscription).await), 1);
 }
 
-/// A message of exactly `max_payload` passes.
-pub async fn takes_what_just_fits(harness: &dyn Harness) {
+/// A message of exactly `max_payload` is delivered.
+pub async fn accepts_a_message_of_the_maximum_size(harness: &dyn Harness) {
     let bus = harness.bus().await;
     let mut subscription = subscribe(&bus, "suite.fits").await;
     let full = Bytes::from(vec![7; bus.max_payload()]);

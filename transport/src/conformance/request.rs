@@ -1,7 +1,4 @@
-//! Promises about requests: answers, deadlines, nobody there.
-//! Before it: `bus_conformance!`. After it: nothing.
-//! Guarantees: each function checks one promise and uses subjects of its own.
-//! Leaves to others: publishing and the life of a subscription.
+//! Conformance checks for requests: replies, deadlines and missing subscribers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,11 +26,11 @@ async fn ask(
 
 async fn answer(bus: &Arc<dyn Bus>, request: &BusMessage, payload: Bytes) {
     let answered = bus.respond(request, Headers::new(), payload).await;
-    answered.expect("a connected bus takes an answer");
+    answered.expect("a connected bus accepts a reply");
 }
 
-/// A request reaches a listener on another bus, and its answer comes back with its headers.
-pub async fn answers_requests(harness: &dyn Harness) {
+/// A request reaches a subscriber on another bus, and the reply returns with its headers.
+pub async fn delivers_replies(harness: &dyn Harness) {
     let (client, server) = (harness.bus().await, harness.bus().await);
     let mut requests = subscribe(&server, "suite.ask").await;
     let serve = async {
@@ -46,7 +43,7 @@ pub async fn answers_requests(harness: &dyn Harness) {
         let answered = server
             .respond(&request, headers, request.payload.clone())
             .await;
-        answered.expect("a connected bus takes an answer");
+        answered.expect("a connected bus accepts a reply");
     };
     let mut headers = Headers::new();
     headers
@@ -59,8 +56,8 @@ pub async fn answers_requests(harness: &dyn Harness) {
     assert_eq!(answer.headers.get("X-Answer"), Some("because"));
 }
 
-/// Answers to a message that names where they go arrive there, and so does the word that nobody listens.
-pub async fn sends_answers_where_they_are_awaited(harness: &dyn Harness) {
+/// Replies and the no-responders notice arrive at the reply subject of `publish_with_reply`.
+pub async fn delivers_replies_to_the_reply_subject(harness: &dyn Harness) {
     let (client, server) = (harness.bus().await, harness.bus().await);
     let mut answers = subscribe(&client, "suite.answers.*").await;
     let mut requests = subscribe(&server, "suite.work").await;
@@ -68,21 +65,21 @@ pub async fn sends_answers_where_they_are_awaited(harness: &dyn Harness) {
         client.publish_with_reply(subject(to), subject(reply), Headers::new(), number(7))
     };
     let asked = ask("suite.work", "suite.answers.1").await;
-    asked.expect("a connected bus takes a message");
+    asked.expect("a connected bus accepts a message");
     let request = next(harness, &mut requests).await;
     answer(&server, &request, number(8)).await;
     let heard = next(harness, &mut answers).await;
     assert_eq!(heard.subject, subject("suite.answers.1"));
     assert!(!heard.is_nobody_listens() && read_number(&heard) == 8);
     let asked = ask("suite.nobody", "suite.answers.2").await;
-    asked.expect("a connected bus takes a message");
+    asked.expect("a connected bus accepts a message");
     let heard = next(harness, &mut answers).await;
     assert_eq!(heard.subject, subject("suite.answers.2"));
     assert!(heard.is_nobody_listens());
 }
 
-/// Who listens is told without a message to them.
-pub async fn tells_who_listens_without_a_word_to_them(harness: &dyn Harness) {
+/// `listeners` reports the subscribers without sending them a message.
+pub async fn lists_subscribers_without_messaging_them(harness: &dyn Harness) {
     let (client, server) = (harness.bus().await, harness.bus().await);
     let mut alone = subscribe(&server, "suite.served").await;
     let shared = SubscribeOptions::default().queue_group("workers");
@@ -91,8 +88,8 @@ pub async fn tells_who_listens_without_a_word_to_them(harness: &dyn Harness) {
         members.push(subscribe_with(&server, "suite.served", shared.clone()).await);
     }
     let listeners = client.listeners(subject("suite.served")).await;
-    // A bus may not be able to tell.
-    let Some(listeners) = listeners.expect("a connected bus answers") else {
+    // Support for `listeners` is optional.
+    let Some(listeners) = listeners.expect("a connected bus lists subscribers") else {
         return;
     };
     assert_eq!(
@@ -100,13 +97,13 @@ pub async fn tells_who_listens_without_a_word_to_them(harness: &dyn Harness) {
         (1, vec!["workers".to_owned()])
     );
     let listeners = client.listeners(subject("suite.unserved")).await;
-    let listeners = listeners.expect("a connected bus answers");
+    let listeners = listeners.expect("a connected bus lists subscribers");
     assert!(listeners.is_some_and(|listeners| listeners.is_empty()));
     publish(&client, "suite.served", number(1)).await;
     assert_eq!(read_number(&next(harness, &mut alone).await), 1);
 }
 
-/// Answers find the request that they belong to, also when they come in another order.
+/// Replies are matched to their requests even if they arrive out of order.
 pub async fn keeps_concurrent_requests_apart(harness: &dyn Harness) {
     let (client, server) = (harness.bus().await, harness.bus().await);
     let mut requests = subscribe(&server, "suite.many").await;
@@ -129,7 +126,7 @@ pub async fn keeps_concurrent_requests_apart(harness: &dyn Harness) {
     }
 }
 
-/// A request that nobody answers ends at its deadline: not at once, and not much later.
+/// An unanswered request ends at its deadline, neither immediately nor much later.
 pub async fn ends_a_request_at_its_deadline(harness: &dyn Harness) {
     let (client, server) = (harness.bus().await, harness.bus().await);
     let mut requests = subscribe(&server, "suite.silence").await;
@@ -137,32 +134,32 @@ pub async fn ends_a_request_at_its_deadline(harness: &dyn Harness) {
     let asked = ask(&client, "suite.silence", Bytes::new(), deadline);
     let mut asked = Box::pin(asked);
     let early = within(harness, deadline / 10, &mut asked).await;
-    assert_eq!(early, None, "the deadline is waited for");
+    assert_eq!(early, None, "the request waits until its deadline");
     let ended = within(harness, PATIENCE, asked).await;
     let expected = BusError::Deadline {
         subject: subject("suite.silence"),
         deadline,
     };
     assert_eq!(ended.expect("the deadline ends the request"), Err(expected));
-    // An answer that comes too late disturbs nobody.
+    // A late reply is harmless.
     let request = next(harness, &mut requests).await;
     let _ = server.respond(&request, Headers::new(), Bytes::new()).await;
 }
 
-/// A request to a subject without listeners fails at once, and says so.
-pub async fn tells_that_nobody_listens(harness: &dyn Harness) {
+/// A request to a subject without subscribers fails immediately with `NoResponders`.
+pub async fn reports_no_responders(harness: &dyn Harness) {
     let client = harness.bus().await;
     let asked = ask(&client, "suite.nobody", Bytes::new(), PATIENCE * 6);
     let ended = within(harness, PATIENCE, asked).await;
     let expected = BusError::NoResponders {
         subject: subject("suite.nobody"),
     };
-    assert_eq!(ended.expect("no listener is known at once"), Err(expected));
+    assert_eq!(ended.expect("the request fails immediately"), Err(expected));
     publish(&client, "suite.nobody", Bytes::new()).await;
 }
 
-/// A published message carries no reply subject, and answering it is an error.
-pub async fn refuses_to_answer_what_asks_for_no_answer(harness: &dyn Harness) {
+/// A published message has no reply subject, and replying to it is an error.
+pub async fn rejects_a_reply_without_a_reply_subject(harness: &dyn Harness) {
     let bus = harness.bus().await;
     let mut messages: Subscription = subscribe(&bus, "suite.statement").await;
     publish(&bus, "suite.statement", Bytes::new()).await;
@@ -176,9 +173,9 @@ pub async fn refuses_to_answer_what_asks_for_no_answer(harness: &dyn Harness) {
     );
 }
 
-/// A request whose future is dropped frees its place: a late answer goes nowhere, and a
-/// thousand given up requests do not disturb the next.
-pub async fn forgets_a_request_that_is_given_up(harness: &dyn Harness) {
+/// Dropping a request's future cancels it: a late reply is discarded, and a thousand cancelled requests do not affect
+/// the next one.
+pub async fn discards_a_cancelled_request(harness: &dyn Harness) {
     let (client, server) = (harness.bus().await, harness.bus().await);
     let mut requests = subscribe(&server, "suite.given-up").await;
     for n in 0..1_000 {
@@ -187,7 +184,9 @@ pub async fn forgets_a_request_that_is_given_up(harness: &dyn Harness) {
             let seen = futures::future::select(&mut asked, Box::pin(requests.receive())).await;
             match seen {
                 futures::future::Either::Right((request, _)) => request,
-                futures::future::Either::Left((ended, _)) => panic!("nobody answered: {ended:?}"),
+                futures::future::Either::Left((ended, _)) => {
+                    panic!("the request ended without a reply being sent: {ended:?}")
+                }
             }
         };
         drop(asked);

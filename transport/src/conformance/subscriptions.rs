@@ -1,7 +1,4 @@
-//! Promises about subscriptions: ready when made, shared in groups, ended when dropped, bounded.
-//! Before it: `bus_conformance!`. After it: nothing.
-//! Guarantees: each function checks one promise and uses subjects of its own.
-//! Leaves to others: publishing and requests.
+//! Conformance checks for subscriptions: readiness, queue groups, unsubscribing and capacity.
 
 use std::time::Duration;
 
@@ -17,7 +14,7 @@ use super::{
 use crate::bus::{BusError, BusMessage, BusState, SubscribeOptions};
 use crate::headers::Headers;
 
-/// As soon as `subscribe` has returned, another bus finds the listener.
+/// A subscription is visible to other buses as soon as `subscribe` returns.
 pub async fn listens_as_soon_as_subscribed(harness: &dyn Harness) {
     let (client, server) = (harness.bus().await, harness.bus().await);
     for n in 0..50 {
@@ -26,7 +23,7 @@ pub async fn listens_as_soon_as_subscribed(harness: &dyn Harness) {
         let serve = async {
             let request = next(harness, &mut requests).await;
             let answered = server.respond(&request, Headers::new(), Bytes::new()).await;
-            answered.expect("a connected bus takes an answer");
+            answered.expect("a connected bus accepts a reply");
         };
         let asked = client.request(subject(&to), Headers::new(), Bytes::new(), PATIENCE);
         let (answer, ()) = join(asked, serve).await;
@@ -34,7 +31,7 @@ pub async fn listens_as_soon_as_subscribed(harness: &dyn Harness) {
     }
 }
 
-/// Of the subscriptions of one group each message reaches one; of other groups, one each.
+/// Each message reaches exactly one member of each queue group.
 pub async fn shares_messages_in_a_queue_group(harness: &dyn Harness) {
     let buses = [
         harness.bus().await,
@@ -74,7 +71,7 @@ pub async fn shares_messages_in_a_queue_group(harness: &dyn Harness) {
     assert_eq!(got, (0..300).collect::<Vec<u32>>());
 }
 
-/// A dropped subscription no longer counts as a listener.
+/// A dropped subscription no longer counts as a subscriber.
 pub async fn stops_listening_when_dropped(harness: &dyn Harness) {
     let (client, server) = (harness.bus().await, harness.bus().await);
     let subscription = subscribe(&server, "suite.drop").await;
@@ -91,7 +88,7 @@ pub async fn stops_listening_when_dropped(harness: &dyn Harness) {
             match asked.await {
                 Err(BusError::NoResponders { .. }) => break,
                 Err(BusError::Deadline { .. }) => {}
-                other => panic!("nobody answers here: {other:?}"),
+                other => panic!("unexpected response: {other:?}"),
             }
         }
     };
@@ -100,8 +97,8 @@ pub async fn stops_listening_when_dropped(harness: &dyn Harness) {
         .expect("a dropped subscription ends");
 }
 
-/// What does not fit is dropped, the newest first, and each drop is counted.
-pub async fn counts_what_a_slow_consumer_loses(harness: &dyn Harness) {
+/// A full queue drops the newest messages and counts each drop.
+pub async fn counts_the_drops_of_a_slow_consumer(harness: &dyn Harness) {
     let (sender, receiver) = (harness.bus().await, harness.bus().await);
     let options = SubscribeOptions::default().capacity(8);
     let mut slow = subscribe_with(&receiver, "suite.slow", options).await;
@@ -129,8 +126,8 @@ pub async fn counts_what_a_slow_consumer_loses(harness: &dyn Harness) {
     assert_eq!((slow.dropped(), quick.dropped()), (92, 0));
 }
 
-/// `receive_many` waits for one message and takes along what else is there, up to its limit.
-pub async fn hands_over_what_waits_in_batches(harness: &dyn Harness) {
+/// `receive_many` waits for one message and also returns the other queued ones, up to its limit.
+pub async fn receives_queued_messages_in_batches(harness: &dyn Harness) {
     let (sender, receiver) = (harness.bus().await, harness.bus().await);
     let mut subscription = subscribe(&receiver, "suite.batch").await;
     for n in 0..25 {
@@ -147,7 +144,7 @@ pub async fn hands_over_what_waits_in_batches(harness: &dyn Harness) {
     assert_eq!(numbers, (0..25).collect::<Vec<u32>>());
 }
 
-/// Closing ends subscriptions, fails later calls, and is told to who watches the state.
+/// Closing ends subscriptions, fails later calls and notifies state watchers.
 pub async fn ends_when_closed(harness: &dyn Harness) {
     let bus = harness.bus().await;
     assert_eq!(bus.state(), BusState::Connected);
@@ -170,7 +167,10 @@ pub async fn ends_when_closed(harness: &dyn Harness) {
             .next(),
     )
     .await;
-    assert_eq!(told.expect("closing is told"), Some(BusState::Closed));
+    assert_eq!(
+        told.expect("watchers see the close"),
+        Some(BusState::Closed)
+    );
     let to = subject("suite.close");
     let sent = bus.publish(to.clone(), Headers::new(), Bytes::new()).await;
     assert_eq!(sent, Err(BusError::Closed));

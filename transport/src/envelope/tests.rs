@@ -1,4 +1,4 @@
-//! Envelopes come back equal, and no bytes make decoding fail other than by an error.
+//! Tests that envelopes round-trip and that decoding never panics.
 
 use proptest::prelude::*;
 
@@ -11,7 +11,7 @@ use crate::trace::{TraceContext, TraceState};
 fn addresses() -> impl Strategy<Value = Address> {
     let key = proptest::option::of("\\PC{1,40}");
     ("[a-z]{1,10}", "[^/\\p{Cc}]{1,20}", key).prop_map(|(namespace, name, key)| {
-        // A prefix keeps the reserved names out.
+        // The prefix avoids reserved names.
         let namespace = Namespace::new(&format!("n{namespace}")).unwrap();
         Address::new(namespace, name, key).unwrap()
     })
@@ -82,7 +82,7 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes_are_decoded_or_refused(bytes in proptest::collection::vec(any::<u8>(), 0..300)) {
+    fn any_bytes_are_decoded_or_rejected(bytes in proptest::collection::vec(any::<u8>(), 0..300)) {
         let _ = Envelope::decode(&bytes);
         let mut versioned = vec![codec::VERSION];
         versioned.extend(bytes);

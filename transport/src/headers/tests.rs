@@ -1,4 +1,4 @@
-//! Headers are bounded, and a stamp survives them.
+//! Tests header limits and the encoding of stamps as headers.
 
 use proptest::prelude::*;
 
@@ -142,7 +142,7 @@ fn their_size_is_that_of_the_lines() {
 
 proptest! {
     #[test]
-    fn any_text_is_taken_or_refused(name in "\\PC{0,8}", value in any::<String>()) {
+    fn any_string_is_accepted_or_rejected(name in "\\PC{0,8}", value in any::<String>()) {
         let mut headers = Headers::new();
         if headers.set(name.clone(), value.clone()).is_ok() {
             prop_assert_eq!(headers.get(&name), Some(value.as_str()));

@@ -1,4 +1,4 @@
-//! Printed forms, JSON and bytes of the ids.
+//! Tests the string, JSON and binary forms of ids.
 
 use super::*;
 

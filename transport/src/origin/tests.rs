@@ -1,4 +1,4 @@
-//! Ids derived from origins: fixed layouts, no repeats, one tag for a story.
+//! Tests derived ids: stable layouts, uniqueness and story tags.
 
 use std::collections::BTreeSet;
 
@@ -26,8 +26,8 @@ fn run(shard: u32, incarnation: u32, run_began_at: u64, run_ordinal: u32) -> Run
     }
 }
 
-/// The layouts are stored data: these values must never change. They were computed by another
-/// implementation of XXH3 from the layouts of `docs/decisions/0001-message-ids.md`.
+/// Stored data depends on these values, so they must never change. They were computed with another XXH3 implementation
+/// from the layouts in `docs/decisions/0001-message-ids.md`.
 #[test]
 fn layouts_stay_as_they_are() {
     let root = MessageId::root(&door(1, 2, 3));
@@ -93,7 +93,7 @@ fn runs_of_one_entry_have_ids_of_their_own() {
         .map(|n| RunId::derived(&run(1, 1, 50, n)))
         .collect();
     assert_eq!(runs.len(), 100);
-    // The kind keeps a run's id apart from a message's with the same bytes after it.
+    // The kind byte distinguishes a run id from a message id with the same fields.
     let id = RunId::derived(&run(1, 1, 50, 0));
     assert_ne!(
         id.0[6..],

@@ -1,20 +1,20 @@
-//! A stamp as bytes: what stands in every parcel, step of history and instance.
-//! Before it: whoever encodes a record or a message with a stamp. After it: the same stamp.
-//! Guarantees: every stamp is read back as it was; any bytes give a stamp or an error. Usual ones, whose trace
-//! and span follow from their ids, take 26 bytes at the beginning of a story and 46 in it.
-//! Leaves to others: the version, which stands before the whole record.
+//! The compact encoding of a stamp, used in every parcel, history step and instance.
 //!
-//! | bytes | are | there |
+//! Parts that can be derived from the others are omitted. A typical stamp, whose trace and span derive from its ids,
+//! takes 26 bytes for the first message of a story and 46 for later ones. Decoding never panics. The enclosing record
+//! carries the version.
+//!
+//! | bytes | content | present |
 //! | --- | --- | --- |
 //! | 1 | the bits below | always |
 //! | 16 | the id | always |
-//! | 8 | the time, big end first | always |
-//! | 10 or 16 | the cause, without its tag where that is the id's | [`CAUSED`] |
+//! | 8 | the time, big-endian | always |
+//! | 10 or 16 | the cause, without its tag if that equals the id's | [`CAUSED`] |
 //! | 10 or 16 | the root, likewise | [`ROOT`] |
 //! | 16 | the trace id | [`TRACE`] |
-//! | 8 | the span id | where the bits name no hop |
+//! | 8 | the span id | if the bits name no hop |
 //! | 1 | flags | [`REST`] |
-//! | the rest | `tracestate`, where there is one | [`REST`] |
+//! | the rest | `tracestate`, if any | [`REST`] |
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
@@ -26,24 +26,24 @@ use crate::trace::{FLAG_SAMPLED, HopKind, TraceContext, TraceState, span_id};
 
 /// A cause follows.
 const CAUSED: u8 = 1;
-/// The root follows; else it is the id.
+/// The root follows; otherwise it equals the id.
 const ROOT: u8 = 1 << 1;
-/// The trace id follows; else it is that of a story which brought none.
+/// The trace id follows; otherwise it is derived from the root.
 const TRACE: u8 = 1 << 2;
-/// Flags and state follow; else it is sampled, and has no state.
+/// Flags and state follow; otherwise the trace is sampled and has no state.
 const REST: u8 = 1 << 3;
-/// Cause and root follow with their tags, which are not the id's.
+/// Cause and root include their tags, which differ from the id's.
 const TAGS: u8 = 1 << 4;
-/// Where the number of the hop stands whose span is the stamp's; 0 where the span follows.
+/// Bit position of the hop number from which the span id is derived. Hop 0 means that the span id follows.
 const HOP_SHIFT: u32 = 5;
 
-/// Bytes of all parts but the state.
+/// Maximum size without the trace state.
 const BYTES_MAX: usize = 1 + 16 + 8 + 16 + 16 + 16 + 8 + 1;
 
-/// The hops under whose spans messages go on, the usual ones first.
+/// The hops whose spans a stamp can refer to, most common first.
 const HOPS: [HopKind; 4] = [HopKind::Send, HopKind::Door, HopKind::Turn, HopKind::Timer];
 
-/// Bytes put one behind the other.
+/// A fixed-size output buffer.
 struct Parts {
     bytes: [u8; BYTES_MAX],
     filled: usize,
@@ -67,7 +67,7 @@ impl Serialize for Stamp {
     }
 }
 
-/// All of a stamp but its trace state.
+/// Encodes everything but the trace state.
 fn pack(stamp: &Stamp) -> Parts {
     let Stamp { id, trace, .. } = stamp;
     let cause = stamp.cause.as_ref();
@@ -176,7 +176,7 @@ fn take<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
     Some(*taken)
 }
 
-/// The id of another message of the story of `id`, unless it has a tag of its own.
+/// Reads a cause or root id, taking its tag from `id` unless `has_tag` is set.
 fn take_related(bytes: &mut &[u8], id: MessageId, has_tag: bool) -> Option<MessageId> {
     if has_tag {
         return take(bytes).map(MessageId);
@@ -187,7 +187,7 @@ fn take_related(bytes: &mut &[u8], id: MessageId, has_tag: bool) -> Option<Messa
     Some(related)
 }
 
-/// The state that the rest of the bytes is; none where there are no more.
+/// Reads the remaining bytes as the trace state, which is absent if there are none.
 fn take_state(bytes: &mut &[u8]) -> Option<Option<TraceState>> {
     let text = std::str::from_utf8(std::mem::take(bytes)).ok()?;
     if text.is_empty() {
@@ -210,7 +210,7 @@ mod tests {
         MessageId(id)
     }
 
-    /// Stamps of a story, and those with each part as no story has it.
+    /// Returns typical stamps, and variants with an unusual value in each part.
     fn stamps() -> Vec<Stamp> {
         let first = Stamp::root(id(1, 1), PLAIN, None);
         let sent = first.caused(id(1, 2), PLAIN);
@@ -266,7 +266,7 @@ mod tests {
             let bytes = postcard::to_stdvec(&stamp).unwrap();
             let packed = &bytes[1..];
             for length in 0..packed.len() {
-                // A state may end early, and is one then as well.
+                // A truncated trace state is still valid.
                 let read = unpack(&packed[..length]);
                 let has_state = stamp.trace.state.is_some();
                 assert!(

@@ -1,4 +1,4 @@
-//! Stamps of a story: one root, one trace, causes in a chain.
+//! Tests that the stamps of a story share a root and a trace, and chain their causes.
 
 use super::*;
 

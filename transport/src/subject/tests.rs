@@ -1,4 +1,4 @@
-//! What is a subject, what is a pattern, and what matches.
+//! Tests the validation and matching of subjects and patterns.
 
 use proptest::prelude::*;
 
@@ -80,7 +80,7 @@ proptest! {
     }
 
     #[test]
-    fn any_text_is_taken_or_refused(text in "\\PC*") {
+    fn any_string_is_accepted_or_rejected(text in "\\PC*") {
         if Subject::new(&text).is_ok() {
             prop_assert!(Pattern::new(&text).is_ok());
         }

@@ -1,4 +1,4 @@
-//! Subjects are built as documented and parse back to what they were built from.
+//! Tests that subjects have their documented form and parse back.
 
 use proptest::prelude::*;
 
@@ -146,7 +146,7 @@ proptest! {
     }
 
     #[test]
-    fn any_text_is_parsed_or_refused(text in "(troupe\\.prod=2Eeu\\.)?\\PC*") {
+    fn any_string_is_parsed_or_rejected(text in "(troupe\\.prod=2Eeu\\.)?\\PC*") {
         let _ = subjects().parse(&text);
     }
 }

@@ -1,4 +1,4 @@
-//! Tokens and texts are one to one.
+//! Tests that tokens and strings map one-to-one.
 
 use proptest::prelude::*;
 
@@ -15,7 +15,7 @@ fn only_plain_bytes_stand_for_themselves() {
 
 #[test]
 fn what_encode_does_not_write_is_refused() {
-    // Lower case, an escape that is not needed, cut short, no digits, and raw bytes.
+    // Lower case, an unnecessary escape, truncated escapes, invalid digits and unescaped bytes.
     for (token, at) in [
         ("a=2f", 1),
         ("=41", 0),
@@ -36,7 +36,7 @@ fn what_encode_does_not_write_is_refused() {
 
 proptest! {
     #[test]
-    fn every_text_has_one_token(text in any::<String>()) {
+    fn every_string_has_one_token(text in any::<String>()) {
         let token = encode(&text);
         prop_assert!(token.bytes().all(|byte| is_plain(byte) || byte == b'='));
         let read = decode(&token).unwrap();
@@ -44,7 +44,7 @@ proptest! {
     }
 
     #[test]
-    fn every_token_has_one_text(token in "[A-Za-z0-9_=-]{0,12}") {
+    fn every_token_has_one_string(token in "[A-Za-z0-9_=-]{0,12}") {
         if let Ok(text) = decode(&token) {
             let written = encode(&text);
             prop_assert_eq!(written.as_ref(), token.as_str());

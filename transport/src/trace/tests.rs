@@ -1,4 +1,4 @@
-//! W3C trace context: what is accepted, what is refused, and derived ids.
+//! Tests the parsing of W3C trace contexts and the derivation of their ids.
 
 use proptest::prelude::*;
 
@@ -89,7 +89,7 @@ fn ids_come_from_the_message_and_the_hop() {
     ];
     let spans: std::collections::BTreeSet<_> = hops.map(|hop| span_id(id, hop)).into();
     assert_eq!(spans.len(), hops.len());
-    // Span ids are in stored traces: this value must never change.
+    // Stored traces contain span ids, so this value must never change.
     let turn = root.child(id, HopKind::Turn).traceparent();
     assert_eq!(
         turn,
@@ -100,13 +100,13 @@ fn ids_come_from_the_message_and_the_hop() {
 
 proptest! {
     #[test]
-    fn any_text_is_parsed_or_refused(text in "\\PC*") {
+    fn any_string_is_parsed_or_rejected(text in "\\PC*") {
         let _ = text.parse::<TraceContext>();
         let _ = TraceState::new(&text);
     }
 
     #[test]
-    fn what_is_printed_parses_back(trace: [u8; 16], span: [u8; 8], flags: u8) {
+    fn the_string_form_round_trips(trace: [u8; 16], span: [u8; 8], flags: u8) {
         prop_assume!(trace != [0; 16] && span != [0; 8]);
         let context = TraceContext { trace_id: trace, span_id: span, flags, state: None };
         prop_assert_eq!(context.traceparent().parse(), Ok(context));

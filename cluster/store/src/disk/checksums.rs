@@ -1,6 +1,6 @@
-//! Compares table files with the checksums that were recorded when they were written.
+//! Verifies table files against the checksums recorded when they were written.
 //!
-//! It reads the files themselves, so the block cache neither hides damage nor loses its content.
+//! Reads the files directly, so that the block cache neither hides damage nor gets evicted.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -12,15 +12,15 @@ use xxhash_rust::xxh3::Xxh3;
 
 use super::damage::is_io_damage;
 
-/// Bytes that are read at a time.
+/// Bytes per read.
 pub(super) const CHUNK_BYTES: usize = 256 << 10;
 
-/// Describes the first damaged table of a keyspace. `pace` is called after each full chunk, and can end the check.
+/// Describes the first damaged table of a keyspace. `pace` is called after each full chunk and can abort the check.
 pub(super) fn find_damage(
     keyspace: &Keyspace,
     mut pace: impl FnMut() -> ControlFlow<()>,
 ) -> Option<String> {
-    // The version keeps its files on disk, even if a merge replaces them meanwhile.
+    // Holding the version keeps its files on disk even if a merge replaces them.
     let version = keyspace.tree.current_version();
     for table in version.iter_tables() {
         let path = table.path.display();
@@ -29,15 +29,15 @@ pub(super) fn find_damage(
             Ok(Some(found)) if found == table.checksum().into_u128() => {}
             Ok(Some(_)) => return Some(format!("the checksum of `{path}` does not match")),
             Err(error) if is_io_damage(&error) => {
-                return Some(format!("`{path}` cannot be read: {error}"));
+                return Some(format!("cannot read `{path}`: {error}"));
             }
-            Err(error) => tracing::warn!(%path, %error, "a state file was not verified"),
+            Err(error) => tracing::warn!(%path, %error, "cannot verify a state file"),
         }
     }
     None
 }
 
-/// The checksum of a file, or `None` if `pace` ended the check.
+/// Returns the checksum of a file, or `None` if `pace` aborted the check.
 fn checksum(path: &Path, pace: &mut impl FnMut() -> ControlFlow<()>) -> io::Result<Option<u128>> {
     let mut file = File::open(path)?;
     let (mut hasher, mut chunk) = (Xxh3::new(), Vec::new());

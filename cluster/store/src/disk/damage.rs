@@ -1,7 +1,6 @@
-//! Tells damaged files from other read errors, and remembers which groups have them.
+//! Distinguishes file corruption from other read errors, and tracks the damaged groups for raft to rebuild.
 //!
-//! Guarantees: an error that may be transient, such as a lack of file descriptors, never counts as damage. Rebuilding
-//! a damaged group is left to raft.
+//! A possibly transient error, such as running out of file descriptors, never counts as damage.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -10,10 +9,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use cluster::store::{GroupId, StoreError};
 use fjall::LsmError;
 
-/// The error number of a sector that the device cannot read.
+/// The `errno` of an unreadable sector.
 const EIO: i32 = 5;
 
-/// The groups whose files are damaged, each with the first reason. Clones share one list.
+/// The groups with damaged files, each with the first reason. Clones share the list.
 #[derive(Clone, Default)]
 pub(super) struct DamagedGroups(Arc<Mutex<BTreeMap<GroupId, Arc<str>>>>);
 
@@ -22,7 +21,7 @@ impl DamagedGroups {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Records the damage, and returns the error for the caller that found it.
+    /// Records the damage and returns the error for the caller.
     pub(super) fn record(&self, group: GroupId, reason: Arc<str>) -> StoreError {
         self.reasons().entry(group).or_insert_with(|| {
             tracing::error!(code = "E-store-corrupt", %group, %reason, "state files are damaged");
@@ -31,7 +30,7 @@ impl DamagedGroups {
         StoreError::Corrupt { group, reason }
     }
 
-    /// Converts the error of a read of `group`, and records it if it shows damage.
+    /// Converts a read error of `group`, and records it if it indicates damage.
     pub(super) fn read_error(
         &self,
         group: GroupId,
@@ -56,7 +55,7 @@ impl DamagedGroups {
     }
 }
 
-/// Converts an error that occurred while the whole folder was opened.
+/// Converts an error that occurred while opening the database.
 pub(super) fn open_error(what: &'static str, error: &fjall::Error) -> StoreError {
     match is_damage(error) {
         true => StoreError::Unreadable {
@@ -66,7 +65,7 @@ pub(super) fn open_error(what: &'static str, error: &fjall::Error) -> StoreError
     }
 }
 
-/// An error of fjall that leaves the store usable.
+/// Converts a fjall error that leaves the store usable.
 pub(super) fn io_error(what: &'static str, error: &fjall::Error) -> StoreError {
     StoreError::Io {
         what,
@@ -81,8 +80,8 @@ pub(super) fn describe(error: &fjall::Error) -> String {
             "a checksum does not match".to_owned()
         }
         fjall::Error::Storage(error) => error.to_string(),
-        fjall::Error::Locked => "another process has the folder open".to_owned(),
-        fjall::Error::Poisoned => "an earlier write of the engine failed".to_owned(),
+        fjall::Error::Locked => "another process has the directory open".to_owned(),
+        fjall::Error::Poisoned => "an earlier write of the storage engine failed".to_owned(),
         other => format!("{other:?}"),
     }
 }

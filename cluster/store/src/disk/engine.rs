@@ -1,8 +1,6 @@
-//! What all groups of a node share: the fjall database, the call to the writer, and its health.
+//! State shared by all groups of a node: the fjall database, the signal to the writer thread, and the failure flag.
 //!
-//! Before it: the stores of the groups. After it: fjall, and the writer thread in `writer`.
-//! Guarantees: after the first failed write no commit is accepted any more, so that what is on disk
-//! stays a prefix of the units.
+//! After the first failed write all commits are rejected, so that the disk always holds a prefix of the units.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -20,42 +18,42 @@ use super::group::Group;
 use super::record::STARTED;
 use crate::limits::DiskSettings;
 
-/// The database of a node with what its handles share.
+/// The database of a node and the state that its handles share.
 pub(super) struct Engine {
     pub(super) settings: DiskSettings,
     pub(super) database: Database,
     /// One record per group.
     pub(super) records: Keyspace,
-    /// The groups that are open.
+    /// The open groups.
     pub(super) groups: Mutex<BTreeMap<GroupId, Arc<Group>>>,
     pub(super) call: Mutex<Call>,
     /// Bytes of all groups that are committed but not durable.
     pub(super) unflushed: Arc<AtomicU64>,
     /// Wakes the writer.
     pub(super) called: Condvar,
-    /// Counts the writer's rounds, so that a flush can wait for one.
+    /// The number of completed writer rounds, which a flush waits on.
     pub(super) rounds: Mutex<u64>,
     pub(super) round_ended: Condvar,
     failure: OnceLock<Arc<str>>,
     pub(super) counters: Counters,
     pub(super) damaged: DamagedGroups,
-    /// The file that tells the next start that a merge failed on a damaged table.
+    /// The file that notifies the next start that a merge failed on a damaged table.
     damage_marker: PathBuf,
 }
 
-/// What the writer is asked to do.
+/// Pending requests to the writer thread.
 #[derive(Debug, Default)]
 pub(super) struct Call {
-    /// Units were committed since the last round began.
+    /// Units were committed since the last round started.
     pub(super) dirty: bool,
-    /// The round should begin at once.
+    /// The next round should start immediately.
     pub(super) urgent: bool,
     pub(super) stop: bool,
-    /// Bytes of the units that no round has taken, about.
+    /// Approximate bytes of the units that no round has taken yet.
     pub(super) bytes: u64,
 }
 
-/// What the writer has done since the start.
+/// Writer statistics since the start.
 #[derive(Debug, Default)]
 pub(super) struct Counters {
     pub(super) writes: AtomicU64,
@@ -88,13 +86,12 @@ impl Engine {
         }
     }
 
-    /// Lets fjall number changes from here on above all that were ever numbered.
+    /// Advances fjall's sequence number past every number that was ever used.
     ///
-    /// At a start it counts on from the newest change in the keyspaces, but also numbers changes of
-    /// its list of keyspaces, and does not look there. Where the last thing before a crash was that
-    /// keyspaces came or went, later changes of the list would count as older, and names would come
-    /// back or go to other keyspaces. So each start leaves out more numbers than can have been given
-    /// out since a keyspace last got a change, and gives the first one after them to a change.
+    /// On startup fjall continues from the newest change in the keyspaces, ignoring the changes to its list of
+    /// keyspaces, which use the same counter. If keyspaces were created or deleted just before a crash, later changes
+    /// to the list would count as older, and names would reappear or point to other keyspaces. So each start skips more
+    /// numbers than can have been used since the last change to a keyspace, and persists a change with the next one.
     pub(super) fn number_above_all(&self) -> fjall::Result<()> {
         const LEFT_OUT: u64 = 1 << 20;
         let last = &self.database.supervisor.seqno;
@@ -105,7 +102,7 @@ impl Engine {
         batch.commit()
     }
 
-    /// Tells the writer of a unit of `bytes`.
+    /// Notifies the writer of a committed unit of `bytes`.
     pub(super) fn committed(&self, bytes: u64) {
         let mut call = lock(&self.call);
         call.bytes += bytes;
@@ -119,7 +116,7 @@ impl Engine {
         }
     }
 
-    /// Asks for a round at once.
+    /// Requests an immediate round.
     pub(super) fn request_flush(&self) {
         let mut call = lock(&self.call);
         call.dirty = true;
@@ -137,7 +134,7 @@ impl Engine {
             if group.flushed() >= index {
                 return Ok(());
             }
-            // A round that began before the last commit does not have it: ask each time.
+            // A round that started before the last commit does not include it, so request one each time.
             group.want_flush();
             self.request_flush();
             rounds = self
@@ -147,13 +144,13 @@ impl Engine {
         }
     }
 
-    /// Ends a round: those who wait for a flush look again.
+    /// Ends a round and wakes the threads that wait for a flush.
     pub(super) fn end_round(&self) {
         *lock(&self.rounds) += 1;
         self.round_ended.notify_all();
     }
 
-    /// Whether writes are still accepted.
+    /// Fails if the store no longer accepts writes.
     pub(super) fn check(&self) -> Result<(), StoreError> {
         match self.failure.get() {
             None => Ok(()),
@@ -163,7 +160,7 @@ impl Engine {
         }
     }
 
-    /// Refuses all writes from now on; returns the error to pass on.
+    /// Rejects all further writes after a fjall error. Returns the error for the caller.
     pub(super) fn poison(&self, what: &str, error: &fjall::Error) -> StoreError {
         let is_first = self.failure.get().is_none();
         let damage = match error {
@@ -174,19 +171,19 @@ impl Engine {
         self.fail(format!("could not {what}: {reason}"))
     }
 
-    /// fjall does not say why its merging thread failed. If a damaged table is the cause, the merge would fail again
-    /// after every restart, so the next start has to know.
+    /// Looks for a damaged table and writes the marker file. fjall does not report why its merge thread failed, and a
+    /// merge of a damaged table would fail again after every restart.
     fn mark_damage(&self) -> Option<String> {
         let names = self.database.list_keyspace_names();
         let mut keyspaces = names.iter().filter_map(|name| self.keyspace(name).ok());
         let reason = keyspaces.find_map(|one| find_damage(&one, || ControlFlow::Continue(())))?;
         if let Err(error) = std::fs::write(&self.damage_marker, &reason) {
-            tracing::error!(%error, "the state folder was not marked as damaged");
+            tracing::error!(%error, "cannot mark the state directory as damaged");
         }
         Some(reason)
     }
 
-    /// Refuses all writes from now on, for a reason of our own.
+    /// Rejects all further writes with the given reason.
     pub(super) fn fail(&self, reason: String) -> StoreError {
         let reason: Arc<str> = reason.into();
         if self.failure.set(Arc::clone(&reason)).is_ok() {
@@ -196,7 +193,7 @@ impl Engine {
         StoreError::Poisoned { reason }
     }
 
-    /// A new or existing keyspace of a group's content.
+    /// Opens or creates a keyspace for a group's content.
     pub(super) fn keyspace(&self, name: &str) -> fjall::Result<Keyspace> {
         let merging = Leveled::default()
             .with_l0_threshold(self.settings.merged_tables)
@@ -215,7 +212,7 @@ impl Counters {
     }
 }
 
-/// A lock whose data stays sound when its holder panics: every change under it is a few assignments.
+/// Locks a mutex, ignoring poisoning: every critical section is a few assignments, so the data stays consistent.
 pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,8 +1,7 @@
-//! One group of a node: the changes that fjall does not have yet, over the keyspace that it has.
+//! The state of one group: an in-memory overlay of unflushed changes on top of its fjall keyspace.
 //!
-//! Before it: commits of the applying thread, and readers. After it: the writer, which takes the
-//! changes in rounds. Guarantees: under the overlay's lock, the keyspace with `frozen` and `active`
-//! over it is the state at `committed`, whatever the writer has done so far.
+//! Under the overlay's lock, the keyspace with `frozen` and `active` applied is always the state at `committed`,
+//! regardless of the writer's progress.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
@@ -14,16 +13,15 @@ use fjall::Keyspace;
 
 use super::damage::DamagedGroups;
 
-/// What is shared of a group between its store, its readers and the writer.
+/// The part of a group that its store, its readers and the writer share.
 pub(super) struct Group {
     pub(super) id: GroupId,
     overlay: RwLock<Overlay>,
-    /// Held while fjall gets a table of this group, so that a replacement, a removal or a view waits
-    /// for it.
+    /// Held while a table of this group is written. Replacements, removals and views wait for it.
     pub(super) writing: Mutex<()>,
     committed: AtomicU64,
     flushed: AtomicU64,
-    /// The generation that the next new keyspace gets.
+    /// The generation of the next new keyspace.
     next_generation: AtomicU64,
     /// Bytes of all groups of the node that are committed but not durable.
     total: Arc<AtomicU64>,
@@ -32,21 +30,21 @@ pub(super) struct Group {
     pub(super) scrubbed: Mutex<Option<Instant>>,
 }
 
-/// Changes that are visible but not durable, and what they lie over.
+/// Changes that are visible but not durable, and the keyspace below them.
 pub(super) struct Overlay {
     /// Changes that the writer has not taken.
     pub(super) active: Layer,
-    /// Bytes of all units in `active`, also of what later ones wrote again: what replaying costs.
+    /// Bytes of all units in `active`, including overwritten values. Measures the cost of replaying them.
     replay_bytes: u64,
     /// When the first unit in `active` was committed.
     since: Option<Instant>,
-    /// Whether somebody asked for a flush since the writer took units.
+    /// Whether a flush was requested since the writer last took units.
     wanted: bool,
     /// Changes that the writer is making durable.
     pub(super) frozen: Arc<Layer>,
     /// Index of the last unit that the writer has taken.
     taken: u64,
-    /// The durable content; none before the first table.
+    /// The durable content; `None` before the first table.
     pub(super) base: Option<Keyspace>,
     pub(super) generation: u64,
     /// Whether the record on disk names this keyspace.
@@ -55,17 +53,17 @@ pub(super) struct Overlay {
     pub(super) closed: bool,
 }
 
-/// What a group has for the writer.
+/// The units of a group that wait for the writer.
 pub(super) struct Waiting {
     /// Bytes of its units.
     pub(super) bytes: u64,
     pub(super) since: Instant,
     pub(super) wanted: bool,
-    /// The keyspace that they go to.
+    /// The keyspace to write them to.
     pub(super) base: Option<Keyspace>,
 }
 
-/// What the writer took of a group.
+/// The changes that the writer took from a group.
 pub(super) struct Taken {
     pub(super) changes: Arc<Layer>,
     pub(super) index: u64,
@@ -75,8 +73,8 @@ pub(super) struct Taken {
 }
 
 impl Group {
-    /// A group with its keyspace and that one's generation. `generation_aside` is that of what was
-    /// set aside of it, 0 where there is nothing. What is not durable counts into `total`.
+    /// Creates a group from its keyspace and generation. `generation_aside` is the generation of its set-aside copy, or
+    /// 0. Unflushed bytes are added to `total`.
     pub(super) fn new(
         id: GroupId,
         base: Option<(Keyspace, u64)>,
@@ -122,7 +120,7 @@ impl Group {
         self.next_generation.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// The overlay for reading.
+    /// Locks the overlay for reading.
     ///
     /// # Errors
     ///
@@ -145,16 +143,15 @@ impl Group {
         self.read().map_or(0, |overlay| overlay.bytes())
     }
 
-    /// Counts into the node's total what became of this group, of which so many bytes were not durable
-    /// before.
+    /// Updates the node's total after this group's unflushed bytes changed from `before`.
     fn count(&self, before: u64, overlay: &Overlay) {
         let now = overlay.bytes();
-        // Both are right whatever the others do meanwhile.
+        // Adding first keeps the total from underflowing, whatever other groups do concurrently.
         self.total.fetch_add(now, Ordering::Relaxed);
         self.total.fetch_sub(before, Ordering::Relaxed);
     }
 
-    /// Makes a unit visible; returns its bytes.
+    /// Makes a unit visible and returns its size in bytes.
     pub(super) fn commit(&self, unit: Layer, index: u64) -> Result<u64, StoreError> {
         let mut overlay = self.write();
         if overlay.closed {
@@ -170,19 +167,19 @@ impl Group {
         Ok(bytes)
     }
 
-    /// Asks the writer not to wait for more units of this group.
+    /// Requests that the next round writes this group.
     pub(super) fn want_flush(&self) {
         self.write().wanted = true;
     }
 
-    /// Takes all units since the last time, for the writer. `None` where there are none.
+    /// Takes all pending units for the writer. Returns `None` if there are none.
     pub(super) fn freeze(&self) -> Option<Taken> {
         let mut overlay = self.write();
         let index = self.committed();
         if overlay.closed || index == overlay.taken {
             return None;
         }
-        assert!(overlay.frozen.is_empty(), "one round ends before the next");
+        assert!(overlay.frozen.is_empty(), "rounds do not overlap");
         overlay.frozen = Arc::new(std::mem::take(&mut overlay.active));
         overlay.taken = index;
         overlay.nothing_waits();
@@ -195,7 +192,7 @@ impl Group {
         })
     }
 
-    /// The units that the writer has not taken; `None` where there are none.
+    /// Describes the units that the writer has not taken, if any.
     pub(super) fn waiting(&self) -> Option<Waiting> {
         let overlay = self.read().ok()?;
         Some(Waiting {
@@ -206,15 +203,15 @@ impl Group {
         })
     }
 
-    /// Gives a group without a keyspace its first one. Called by the writer.
+    /// Sets the group's first keyspace. Called by the writer.
     pub(super) fn found(&self, base: Keyspace, generation: u64) {
         let mut overlay = self.write();
-        assert!(overlay.base.is_none(), "only the first keyspace is founded");
+        assert!(overlay.base.is_none(), "the group has no keyspace yet");
         overlay.base = Some(base);
         overlay.generation = generation;
     }
 
-    /// What was taken is durable and recorded: fjall alone answers for it from now on.
+    /// Drops the frozen changes once they are durable and recorded.
     pub(super) fn finish(&self, taken: &Taken) {
         let mut overlay = self.write();
         if overlay.generation == taken.generation && !overlay.closed {
@@ -224,13 +221,12 @@ impl Group {
             overlay.recorded = true;
             self.flushed.fetch_max(taken.index, Ordering::AcqRel);
             drop(overlay);
-            // Freeing many changes takes long enough to be kept out of the lock.
+            // Freeing many changes is slow, so do it outside the lock.
             drop(done);
         }
     }
 
-    /// Switches to a new keyspace that is recorded; returns the one before. The caller holds
-    /// `writing`.
+    /// Switches to a new, recorded keyspace and returns the previous one. The caller holds `writing`.
     pub(super) fn switch(&self, base: Keyspace, generation: u64, index: u64) -> Option<Keyspace> {
         let mut overlay = self.write();
         let old = overlay.base.replace(base);
@@ -245,7 +241,7 @@ impl Group {
         old
     }
 
-    /// Fences all handles; returns the keyspace. The caller holds `writing` unless it is dropping.
+    /// Invalidates all handles and returns the keyspace. The caller holds `writing` unless it is dropping.
     pub(super) fn close(&self) -> Option<Keyspace> {
         let mut overlay = self.write();
         overlay.closed = true;
@@ -257,7 +253,6 @@ impl Group {
 }
 
 impl Overlay {
-    /// There are no units for the writer.
     fn nothing_waits(&mut self) {
         self.replay_bytes = 0;
         self.since = None;
@@ -275,7 +270,7 @@ impl Overlay {
         self.frozen = Arc::default();
     }
 
-    /// The value that the changes give a key; `None` where they say nothing.
+    /// Returns the pending change of a key, or `None` if it has none.
     pub(super) fn change(&self, key: &[u8]) -> Option<&Option<Bytes>> {
         self.active.get(key).or_else(|| self.frozen.get(key))
     }

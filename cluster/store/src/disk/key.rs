@@ -1,27 +1,23 @@
-//! How keys of the port stand in a group's keyspace, beside the one key that is the store's own.
+//! Maps store keys to keyspace keys, preserving their order and reserving one key for [`INDEX`].
 //!
-//! Before it: reads and the writer. After it: fjall. Guarantees: the order of keys is kept, and no
-//! key of the port meets [`INDEX`]. Leaves to others: how long a key may be.
-//!
-//! Keys of zeros only stand one zero longer. They are the first of all keys, so nothing else has to
-//! move, and the shortest of them is free. That is also why the port's keys are a byte shorter than
-//! the engine's.
+//! A key that consists only of zeros is stored with one more zero. Such keys sort first, so no other key moves, and
+//! `[0]` becomes free. This is why the maximum key length is one byte less than fjall's.
 
 use std::borrow::Cow;
 use std::ops::Bound;
 
 use cluster::store::merge::Range;
 
-/// Under this key stands the log index of the last unit in the keyspace.
+/// The key that holds the log index of the last unit in the keyspace.
 pub(super) const INDEX: &[u8] = &[0];
 
-/// The first key that a key of the port can stand under.
+/// The smallest stored form of a store key.
 const FIRST: &[u8] = &[0, 0];
 
 /// Bounds of a range of stored keys.
 type Bounds<'a> = (Bound<Cow<'a, [u8]>>, Bound<Cow<'a, [u8]>>);
 
-/// Where a key of the port stands. Nothing stands under the empty key.
+/// Returns the stored form of a key. The empty key never has a value.
 pub(super) fn stored(key: &[u8]) -> Cow<'_, [u8]> {
     if !key.is_empty() && key.iter().all(|byte| *byte == 0) {
         return Cow::Owned(vec![0; key.len() + 1]);
@@ -29,7 +25,7 @@ pub(super) fn stored(key: &[u8]) -> Cow<'_, [u8]> {
     Cow::Borrowed(key)
 }
 
-/// The key of the port that stands here; not for [`INDEX`].
+/// The inverse of [`stored`]. Must not be called with [`INDEX`].
 pub(super) fn given(stored: &[u8]) -> &[u8] {
     match stored.iter().all(|byte| *byte == 0) {
         true => stored.get(1..).unwrap_or_default(),
@@ -37,7 +33,7 @@ pub(super) fn given(stored: &[u8]) -> &[u8] {
     }
 }
 
-/// The bounds of a range that is not empty.
+/// Returns the stored bounds of a non-empty range.
 pub(super) fn bounds<'a>(range: &Range<'a>) -> Bounds<'a> {
     let from = match range.from {
         [] => Cow::Borrowed(FIRST),
@@ -53,7 +49,7 @@ pub(super) fn bounds<'a>(range: &Range<'a>) -> Bounds<'a> {
 mod tests {
     use super::*;
 
-    /// All keys of up to four bytes out of 0, 1 and 255.
+    /// All keys of up to four bytes made of 0, 1 and 255.
     fn keys() -> Vec<Vec<u8>> {
         let mut keys: Vec<Vec<u8>> = vec![Vec::new()];
         let mut begun = 0;

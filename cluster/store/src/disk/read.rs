@@ -1,23 +1,19 @@
-//! Reading a group: the open unit over the changes in memory over fjall.
+//! Reads a group through its layers: the open unit, the unflushed changes, then fjall.
 //!
-//! Before it: apply through the store, queries through a reader. After it: fjall. Guarantees: each
-//! call sees the state at one index, because the snapshot is taken under the overlay's lock: what
-//! the writer adds to fjall up to then is in the overlay too.
-
-use std::sync::{Arc, Weak};
+//! Each call sees the state at one index. The fjall snapshot is taken under the overlay's lock, so everything the
+//! writer has added until then is still in the overlay too.
 
 use bytes::Bytes;
 use cluster::store::merge::{Range, changes, over};
-use cluster::store::{GroupId, Layer, Pair, StateRead, StateReader, StoreError, StoreView};
+use cluster::store::{GroupId, Layer, Pair, StoreError};
 use fjall::{Guard, Keyspace, Readable, Snapshot};
 
 use super::damage::DamagedGroups;
 use super::engine::Engine;
 use super::group::Group;
 use super::key;
-use super::view::DiskView;
 
-/// The value of a key, as last committed.
+/// Returns the last committed value of a key.
 pub(super) fn get(group: &Group, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
     let overlay = group.read()?;
     if let Some(change) = overlay.change(key) {
@@ -26,7 +22,7 @@ pub(super) fn get(group: &Group, key: &[u8]) -> Result<Option<Bytes>, StoreError
     let Some(base) = overlay.base.clone() else {
         return Ok(None);
     };
-    // What the writer moves to fjall from here on is newer still, so no lock is needed.
+    // Anything that the writer moves to fjall from now on is newer, so the lock is not needed.
     drop(overlay);
     let value = base
         .get(key::stored(key))
@@ -34,7 +30,7 @@ pub(super) fn get(group: &Group, key: &[u8]) -> Result<Option<Bytes>, StoreError
     Ok(value.map(|value| Bytes::copy_from_slice(&value)))
 }
 
-/// A scan with `unit` over what is committed.
+/// Scans the committed state with `unit` applied on top.
 pub(super) fn scan(
     engine: &Engine,
     group: &Group,
@@ -60,7 +56,7 @@ pub(super) fn scan(
     over(changes, pairs.into_iter().flatten(), range)
 }
 
-/// The pairs of a keyspace in a range that is not empty.
+/// Iterates over the pairs of a keyspace in a non-empty range.
 pub(super) fn pairs(
     snapshot: &Snapshot,
     base: &Keyspace,
@@ -80,63 +76,7 @@ pub(super) fn pairs(
 
 fn pair(entry: Guard) -> fjall::Result<Pair> {
     let (key, value) = entry.into_inner()?;
-    // Copies: a slice of a block would keep the whole block in memory.
+    // Copy, because a slice would keep its whole block in memory.
     let key = Bytes::copy_from_slice(key::given(&key));
     Ok((key, Bytes::copy_from_slice(&value)))
-}
-
-/// Reads beside the applying thread. Does not keep the folder open once the node has ended.
-pub(super) struct DiskReader {
-    pub(super) engine: Weak<Engine>,
-    pub(super) group: Arc<Group>,
-}
-
-impl DiskReader {
-    fn scan(&self, range: &Range<'_>) -> Result<Vec<Pair>, StoreError> {
-        match self.engine.upgrade() {
-            Some(engine) => scan(&engine, &self.group, None, range),
-            None => Err(StoreError::Closed {
-                group: self.group.id,
-            }),
-        }
-    }
-}
-
-impl StateRead for DiskReader {
-    fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        get(&self.group, key)
-    }
-
-    fn scan(
-        &self,
-        from: &[u8],
-        until: Option<&[u8]>,
-        limit: usize,
-    ) -> Result<Vec<Pair>, StoreError> {
-        self.scan(&Range::forward(from, until, limit))
-    }
-
-    fn scan_back(
-        &self,
-        from: &[u8],
-        until: Option<&[u8]>,
-        limit: usize,
-    ) -> Result<Vec<Pair>, StoreError> {
-        self.scan(&Range::backward(from, until, limit))
-    }
-}
-
-impl StateReader for DiskReader {
-    fn committed(&self) -> u64 {
-        self.group.committed()
-    }
-
-    fn view(&self) -> Result<Box<dyn StoreView>, StoreError> {
-        match self.engine.upgrade() {
-            Some(engine) => Ok(Box::new(DiskView::take(&engine, &self.group)?)),
-            None => Err(StoreError::Closed {
-                group: self.group.id,
-            }),
-        }
-    }
 }

@@ -1,8 +1,7 @@
-//! What is stored about a group beside its content: which keyspace holds it, and up to which index.
+//! The metadata of a group: which keyspace holds its content, and up to which log index.
 //!
-//! Before it: the writer and replacements. After it: the node at its next start. Guarantees: the
-//! index stands in the keyspace that it describes, so one table holds both; the record names
-//! a keyspace only once its content is there, so a replacement switches content and index at once.
+//! The index is stored in the keyspace that it describes, so one table holds both. A record names a keyspace only once
+//! its content is durable, so a replacement switches content and index atomically.
 
 use cluster::store::{GroupId, StoreError};
 use fjall::Keyspace;
@@ -10,20 +9,20 @@ use fjall::Keyspace;
 use super::damage::DamagedGroups;
 use super::key;
 
-/// The keyspace of the records. It is small and changes when a group comes, goes or is replaced, so
-/// it goes through fjall's journal.
+/// The keyspace of the records. It is small and changes only when a group is created, removed or replaced, so it uses
+/// fjall's journal.
 pub(super) const RECORDS: &str = "groups";
 
-/// Stands among the records, and is no group's: put at each start, under a number above all others.
+/// A key among the records that belongs to no group. Each start writes it with a new highest sequence number.
 pub(super) const STARTED: &[u8] = b"started";
 
-/// The encoding that this code writes.
+/// The version of the record encoding.
 const VERSION: u8 = 2;
 
-/// Which keyspace a group has.
+/// Identifies the keyspace of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Record {
-    /// Raised by each replacement; part of the keyspace's name.
+    /// Incremented by each replacement; part of the keyspace's name.
     pub(super) generation: u64,
 }
 
@@ -51,12 +50,12 @@ impl Record {
     }
 }
 
-/// The value under [`key::INDEX`].
+/// Encodes the value of [`key::INDEX`].
 pub(super) fn encode_index(index: u64) -> [u8; 8] {
     index.to_be_bytes()
 }
 
-/// The index in a value under [`key::INDEX`].
+/// Decodes the value of [`key::INDEX`].
 pub(super) fn decode_index(group: GroupId, bytes: &[u8]) -> Result<u64, StoreError> {
     number(bytes).ok_or_else(|| StoreError::Corrupt {
         group,
@@ -64,7 +63,7 @@ pub(super) fn decode_index(group: GroupId, bytes: &[u8]) -> Result<u64, StoreErr
     })
 }
 
-/// The index of a keyspace that a record names.
+/// Reads the index of a keyspace that a record names.
 pub(super) fn index_of(
     group: GroupId,
     base: &Keyspace,
@@ -86,18 +85,17 @@ fn number(bytes: &[u8]) -> Option<u64> {
     Some(u64::from_be_bytes(bytes.try_into().ok()?))
 }
 
-/// The key of a group's record.
 pub(super) fn record_key(group: GroupId) -> [u8; 4] {
     group.0.to_be_bytes()
 }
 
-/// The group whose record has this key.
+/// Returns the group whose record has this key.
 pub(super) fn record_group(key: &[u8]) -> Option<GroupId> {
     Some(GroupId(u32::from_be_bytes(key.try_into().ok()?)))
 }
 
-/// The keyspace that holds one generation of a group's content. It keeps its name when it is set
-/// aside, so a group's generations go on counting from that one.
+/// Returns the name of the keyspace for one generation of a group. A set-aside keyspace keeps its name, so the group's
+/// generations continue after it.
 pub(super) fn keyspace_name(group: GroupId, generation: u64) -> String {
     format!("group-{}-{generation}", group.home())
 }

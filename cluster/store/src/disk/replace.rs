@@ -1,8 +1,6 @@
-//! Installing a snapshot: a new keyspace is filled beside the old one, then one record switches.
+//! Installs a snapshot: fills a new keyspace beside the old one, then switches the group's record.
 //!
-//! Before it: raft, which has a snapshot's pairs. After it: the group, on its new keyspace.
-//! Guarantees: a crash leaves the old content or the new; a keyspace that no record names is
-//! removed at the next start. Leaves to others: where the pairs come from.
+//! A crash leaves either the old or the new content. The next start removes the keyspace that no record names.
 
 use bytes::Bytes;
 use cluster::store::{Pair, StoreError, check_pair};
@@ -15,7 +13,7 @@ use super::key;
 use super::record::{Record, encode_index, keyspace_name};
 use super::writer::put_record;
 
-/// Replaces the content of `group` by `pairs` as of `index`.
+/// Replaces the content of `group` with `pairs` as of `index`.
 pub(super) fn replace(
     engine: &Engine,
     group: &Group,
@@ -45,7 +43,7 @@ pub(super) fn replace(
     Ok(())
 }
 
-/// Writes ascending pairs straight to tables, which are durable when this returns.
+/// Writes ascending pairs directly to tables, which are durable when this returns.
 fn fill(
     base: &Keyspace,
     index: u64,
@@ -73,11 +71,11 @@ fn fill(
     tables.finish().map_err(failed)
 }
 
-/// Removes a keyspace that no record names. Its files go with the last view of it; where that
-/// fails, the next start tries again.
+/// Removes a keyspace that no record names. Its files are deleted when its last view is dropped. On failure, the next
+/// start tries again.
 pub(super) fn discard(engine: &Engine, keyspace: Keyspace) {
     let name = keyspace.name().clone();
     if let Err(error) = engine.database.delete_keyspace(keyspace) {
-        tracing::warn!(keyspace = %&*name, %error, "files of a replaced group are left behind");
+        tracing::warn!(keyspace = %&*name, %error, "cannot remove the files of a replaced group");
     }
 }

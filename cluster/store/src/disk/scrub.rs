@@ -1,6 +1,6 @@
-//! The scrubber thread: verifies the files of each open group, soon after it opens and then periodically.
+//! The scrubber thread: verifies the files of each group soon after it opens, and then periodically.
 //!
-//! Without it, damage in state that is rarely read would stay hidden until the other replicas are needed or gone.
+//! Without it, damage in rarely read state could go unnoticed until no intact replica is left.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;

@@ -1,8 +1,6 @@
-//! The store of one group on disk: what apply writes through.
+//! The on-disk `StateStore` of one group, which `Shard::apply` writes through.
 //!
-//! Before it: `Shard::apply`. After it: the group's overlay, and the writer thread that empties it.
-//! Guarantees: a commit takes no lock that is held during input or output, so a slow disk never
-//! delays it.
+//! A commit takes no lock that is held during I/O, so a slow disk never delays it.
 
 use std::sync::Arc;
 
@@ -13,10 +11,11 @@ use cluster::store::{Pair, StateRead, StateReader, StateStore, StoreError, Unit}
 use super::Running;
 use super::engine::lock;
 use super::group::Group;
-use super::read::{DiskReader, get, scan};
+use super::read::{get, scan};
+use super::reader::DiskReader;
 use super::replace::replace;
 
-/// The one store of a group that is open.
+/// The only open store of a group.
 pub(super) struct DiskStore {
     running: Arc<Running>,
     group: Arc<Group>,
@@ -32,7 +31,7 @@ impl DiskStore {
         }
     }
 
-    /// What was set aside is only read.
+    /// Fails for a set-aside group, which is read-only.
     fn check_changeable(&self) -> Result<(), StoreError> {
         let group = self.group.id;
         match group.is_aside() {
@@ -125,7 +124,7 @@ impl StateStore for DiskStore {
 
     fn close(&mut self) {
         let mut groups = lock(&self.running.engine.groups);
-        // After a removal another opening may stand in its place.
+        // The group may have been removed and opened again by another store.
         let id = self.group.id;
         if groups
             .get(&id)
@@ -133,7 +132,7 @@ impl StateStore for DiskStore {
         {
             groups.remove(&id);
         }
-        // Still under the lock of the groups: whoever opens the group next must not meet a write.
+        // Keep `groups` locked, so that the group cannot be reopened during a write.
         let _writing = lock(&self.group.writing);
         self.group.close();
     }

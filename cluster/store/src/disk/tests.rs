@@ -1,4 +1,4 @@
-//! What the suite of the port cannot see: a disk that stands still or fails, and leftovers.
+//! Tests beyond the conformance suite: stalled and failing disks, corruption, and files left by crashes.
 
 use std::time::{Duration, Instant};
 
@@ -28,7 +28,7 @@ fn tables(stores: &DiskStores) -> usize {
 fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
     let deadline = Instant::now() + Duration::from_secs(20);
     while !holds() {
-        assert!(Instant::now() < deadline, "waited too long until {what}");
+        assert!(Instant::now() < deadline, "timed out waiting until {what}");
         std::thread::sleep(Duration::from_millis(1));
     }
 }
@@ -51,9 +51,7 @@ fn a_disk_that_stands_still_holds_up_neither_commits_nor_reads() {
     assert_eq!(store.scan(b"", None, 5000).unwrap().len(), 2000);
     assert_eq!(store.reader().scan_back(b"", None, 1).unwrap().len(), 1);
     drop(standing_still);
-    wait_until("the writer has caught up by itself", || {
-        store.flushed() == 2000
-    });
+    wait_until("the writer has caught up", || store.flushed() == 2000);
     assert_eq!(store.unflushed_bytes(), 0);
     assert_eq!(store.scan(b"", None, 5000).unwrap().len(), 2000);
 }
@@ -106,7 +104,9 @@ fn the_largest_groups_are_written_first_and_only_until_little_is_left() {
     assert_eq!((small.flushed(), stores.stats().writes), (0, 1));
     assert_eq!(stores.stats().bytes, 1003);
     small.request_flush();
-    wait_until("the small group is, on demand", || small.flushed() == 1);
+    wait_until("the small group is written on request", || {
+        small.flushed() == 1
+    });
 }
 
 #[test]
@@ -206,7 +206,7 @@ fn a_group_that_is_behind_is_left_for_later_and_comes_through() {
     };
     let (_folder, stores, mut store) = opened(settings);
     let mut index = 0_u64;
-    wait_until("a round leaves the group out", || {
+    wait_until("a round skips the group", || {
         for _ in 0..50 {
             index += 1;
             store.put(&(index % 512).to_be_bytes(), Bytes::from(vec![1; 200]));
@@ -271,7 +271,7 @@ fn keyspaces_keep_their_names_whatever_came_and_went_before_a_crash() {
         stores.running.engine.keyspace(&name).unwrap();
     }
     drop(stores);
-    // This start removes them all, and the next gives their numbers to others.
+    // This start removes them all, and the next one reuses their numbers.
     drop(open());
     for index in 1..=3 {
         let stores = open();
@@ -332,9 +332,9 @@ fn what_comes_and_goes_before_it_is_durable_is_never_written() {
     assert_eq!(
         (stores.stats().changes, stores.stats().bytes),
         (1, 108),
-        "only the last one stayed"
+        "only the last key was written"
     );
-    // What the disk has is removed from it.
+    // A key that is on disk still needs its tombstone.
     store.delete(&100_u64.to_be_bytes());
     store.put_new(&100_u64.to_be_bytes(), value());
     store.delete(&100_u64.to_be_bytes());
@@ -346,7 +346,7 @@ fn what_comes_and_goes_before_it_is_durable_is_never_written() {
     assert_eq!(store.scan(b"", None, 10).unwrap(), []);
 }
 
-/// A closed folder with one table, and that table's file.
+/// Returns a closed store directory with one table, and that table's file.
 fn folder_with_a_table() -> (TempDir, std::path::PathBuf) {
     let parent = TempDir::new().unwrap();
     let stores = DiskStores::open(&parent.path().join("state"), DiskSettings::default()).unwrap();
@@ -389,7 +389,9 @@ fn a_flipped_bit_is_found_by_a_read_and_by_the_scrubber() {
     }
     let stores = DiskStores::open(&folder, DiskSettings::tiny()).unwrap();
     let _unread = stores.open(GROUP).unwrap();
-    wait_until("the scrubber finds it", || stores.damage(GROUP).is_some());
+    wait_until("the scrubber finds the damage", || {
+        stores.damage(GROUP).is_some()
+    });
     assert!(stores.set_aside(GROUP).unwrap());
     assert_eq!(stores.damage(GROUP), None);
 }

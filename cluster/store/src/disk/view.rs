@@ -1,7 +1,6 @@
-//! A group's durable content at one index, for snapshots.
+//! A consistent view of a group's durable content at one index, for raft snapshots.
 //!
-//! Before it: raft, which asks for a snapshot. After it: the pages that it sends. Guarantees: the
-//! content is durable when the view is made, and later writes and replacements do not show in it.
+//! Later writes and replacements do not affect the view.
 
 use bytes::Bytes;
 use cluster::store::merge::Range;
@@ -15,7 +14,7 @@ use super::key;
 use super::read::pairs;
 use super::record::decode_index;
 
-/// A snapshot of fjall with the keyspace of one group; no content before the first table.
+/// A fjall snapshot of one group's keyspace. It has no content before the group's first table.
 pub(super) struct DiskView {
     group: GroupId,
     damaged: DamagedGroups,
@@ -24,10 +23,9 @@ pub(super) struct DiskView {
 }
 
 impl DiskView {
-    /// Takes a view. The index in the same snapshot says where it is at; all that fjall shows of
-    /// a table is durable.
+    /// Takes a view. Its index is read from the same snapshot, and every table that fjall exposes is durable.
     pub(super) fn take(engine: &Engine, group: &Group) -> Result<Self, StoreError> {
-        // A table that is being written may get a number below the snapshot's and show later.
+        // A table being written could get a sequence number below the snapshot's and appear in it later.
         let _writing = lock(&group.writing);
         let base = group.read()?.base.clone();
         let snapshot = engine.database.snapshot();

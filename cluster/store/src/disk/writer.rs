@@ -1,9 +1,8 @@
-//! The writer thread: moves committed units of all groups of a node into fjall, in rounds.
+//! The writer thread: moves the committed units of all groups into fjall, in rounds.
 //!
-//! Before it: commits, which only call it. After it: fjall's tables. Guarantees: all units of
-//! a group since it was last written and their last index become one table, which is there as
-//! a whole or not at all; `flushed()` moves once the disk has it. A group whose tables are not
-//! merged fast enough is left for a later round, so that it holds up neither commits nor others.
+//! A group's pending units and their last index become one table, written atomically. `flushed()` advances once the
+//! table is on disk. A group with too many unmerged tables is postponed to a later round, so that it delays neither
+//! commits nor other groups.
 
 use std::cmp::Reverse;
 use std::sync::atomic::Ordering;
@@ -18,16 +17,16 @@ use super::group::{Group, Taken, Waiting};
 use super::key;
 use super::record::{Record, encode_index, keyspace_name, record_key};
 
-/// When the next round should begin, if nobody asks for one.
+/// When the next round is due if none is requested.
 #[derive(Default)]
 struct Next {
-    /// A group was left out because of its unmerged tables.
+    /// A group was postponed because of its unmerged tables.
     behind: bool,
-    /// A group that waits will be old enough then.
+    /// When the oldest pending unit reaches the flush interval.
     due: Option<Instant>,
 }
 
-/// Tells the engine when the writer panics, so that nobody waits for a round that never ends.
+/// Fails the engine if the writer panics, so that no flush waits forever.
 struct Watch<'a>(&'a Engine);
 
 impl Drop for Watch<'_> {
@@ -45,13 +44,13 @@ pub(super) fn run(engine: &Engine) {
     while wait_for_call(engine, &next) {
         match round(engine) {
             Ok(after) => next = after,
-            // The engine is poisoned and says so to every commit and flush.
+            // The engine is poisoned, and every commit and flush reports that.
             Err(_) => return,
         }
     }
 }
 
-/// Waits until a round is due; false when the node stops.
+/// Waits until a round is due. Returns `false` when the node stops.
 fn wait_for_call(engine: &Engine, next: &Next) -> bool {
     let settings = &engine.settings;
     let retry = next
@@ -59,7 +58,7 @@ fn wait_for_call(engine: &Engine, next: &Next) -> bool {
         .then(|| Instant::now() + settings.retry_interval);
     let mut due = retry.into_iter().chain(next.due).min();
     let mut call = lock(&engine.call);
-    // Whoever is behind stays so for a while, however urgent it is.
+    // A postponed group needs time to merge, so wait even if the request is urgent.
     while !(call.stop || call.urgent && !next.behind) {
         if call.dirty && due.is_none() {
             due = Some(Instant::now() + settings.flush_interval);
@@ -80,8 +79,8 @@ fn wait_for_call(engine: &Engine, next: &Next) -> bool {
     !call.stop
 }
 
-/// Writes the groups that were asked for or are old enough, and the largest until what is left is
-/// soon replayed.
+/// Writes the groups that requested a flush or reached the flush interval, then the largest ones until the rest is
+/// below `flush_bytes`.
 fn round(engine: &Engine) -> Result<Next, StoreError> {
     let groups: Vec<Arc<Group>> = lock(&engine.groups).values().cloned().collect();
     let (mut waiting, behind) = waiting(engine, &groups);
@@ -97,7 +96,7 @@ fn round(engine: &Engine) -> Result<Next, StoreError> {
             write_group(engine, group)?;
         }
     }
-    // Asks only whether fjall's own thread still works.
+    // Only checks that fjall's merge thread has not failed.
     engine
         .database
         .persist(PersistMode::Buffer)
@@ -111,14 +110,14 @@ fn round(engine: &Engine) -> Result<Next, StoreError> {
     let oldest = still.iter().map(|waits| waits.since).min();
     Ok(Next {
         behind,
-        // Those that are behind are tried again soon anyway, and may be old already.
+        // Postponed groups are retried soon anyway, and may already be overdue.
         due: oldest
             .filter(|_| !behind)
             .map(|since| since + engine.settings.flush_interval),
     })
 }
 
-/// The groups that have news and can be written, and whether one cannot.
+/// Returns the groups with pending units that can be written, and whether any was postponed.
 fn waiting<'a>(engine: &Engine, groups: &'a [Arc<Group>]) -> (Vec<(&'a Group, Waiting)>, bool) {
     let mut behind = false;
     let mut waiting = Vec::new();
@@ -166,8 +165,8 @@ fn write_group(engine: &Engine, group: &Group) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Writes what was taken past fjall's journal and memtable. When it returns, the table, its folder
-/// and the list of tables are flushed; before that list is, nobody sees the table.
+/// Writes the frozen changes as a table, bypassing fjall's journal and memtable. On return the table, its directory and
+/// the table list are flushed. The table is invisible until the list is.
 fn write_table(base: &Keyspace, taken: &Taken) -> fjall::Result<()> {
     let mut table = base.start_ingestion()?;
     table.write(key::INDEX, &encode_index(taken.index)[..])?;
@@ -183,19 +182,19 @@ fn write_table(base: &Keyspace, taken: &Taken) -> fjall::Result<()> {
     table.finish()
 }
 
-/// Removes lists of tables that no reader needs, and with them the tables that only they name. fjall
-/// does so when it merges or uses its memtables; until then a start would find and remove them.
+/// Removes table lists that no reader needs, and the tables that only they name. fjall does this only on merges,
+/// memtable flushes and startup.
 fn forget_old_lists(engine: &Engine, base: &Keyspace) {
     let tracker = &engine.database.supervisor.snapshot_tracker;
     let needed = tracker.get_seqno_safe_to_gc();
     let mut lists = base.tree.get_version_history_lock();
     if let Err(error) = lists.maintenance(base.path(), needed) {
-        tracing::warn!(keyspace = %&**base.name(), %error, "old lists of tables are left behind");
+        tracing::warn!(keyspace = %&**base.name(), %error, "cannot remove old table lists");
     }
 }
 
-/// Creates the first keyspace of a group. Not when it is opened: that would make every first start
-/// wait for the files of all groups.
+/// Creates the first keyspace of a group. Doing this on open would make a node's first start wait for the files of all
+/// groups.
 fn found(engine: &Engine, group: &Group) -> Result<Keyspace, StoreError> {
     let generation = group.take_generation();
     let base = engine
@@ -205,7 +204,7 @@ fn found(engine: &Engine, group: &Group) -> Result<Keyspace, StoreError> {
     Ok(base)
 }
 
-/// Says durably which keyspace a group has; its content is durable before.
+/// Durably records which keyspace a group uses. Its content must already be durable.
 pub(super) fn put_record(engine: &Engine, group: &Group, record: Record) -> fjall::Result<()> {
     let batch = engine.database.batch();
     let mut batch = batch.durability(Some(PersistMode::SyncAll));
@@ -213,19 +212,19 @@ pub(super) fn put_record(engine: &Engine, group: &Group, record: Record) -> fjal
     batch.commit()
 }
 
-/// Whether reads of this keyspace would suffer from more tables, and a merge is about to help. fjall takes one step of
-/// merging for each new table, so waiting while it is idle would never end.
+/// Returns whether the keyspace has too many unmerged tables and a merge is running. fjall runs one merge step per new
+/// table, so waiting while it is idle would never end.
 fn is_behind(engine: &Engine, base: &Keyspace) -> bool {
     base.l0_table_count() >= engine.settings.unmerged_tables_max
         && engine.database.active_compactions() > 0
 }
 
-/// Stops the writer after the round that it is in.
+/// Stops the writer after its current round.
 pub(super) fn stop(engine: &Engine) {
     lock(&engine.call).stop = true;
     engine.called.notify_all();
     tracing::debug!(
         writes = engine.counters.writes.load(Ordering::Relaxed),
-        "state store stops"
+        "state store stopping"
     );
 }

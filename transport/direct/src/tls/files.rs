@@ -1,6 +1,6 @@
 //! The certificate, key and authorities of a node, reloaded when their files change.
 //!
-//! Files that are unreadable or do not fit each other are ignored, and the previous ones stay in use.
+//! Unreadable or mismatched files are ignored, and the previous ones stay in use.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -17,15 +17,15 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 /// How often the files are read.
 const RELOAD_EVERY: Duration = Duration::from_secs(2);
 
-/// Files in PEM.
+/// Paths of the PEM files for mutual TLS.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TlsFiles {
-    /// This node's certificate, with those between it and the authority. It has to name the host that other
-    /// nodes connect to.
+    /// This node's certificate, followed by any intermediate certificates. It must name the host that other nodes
+    /// connect to.
     pub certificate: PathBuf,
-    /// Its key.
+    /// Its private key.
     pub key: PathBuf,
-    /// The certificates of the authority that signed those of all nodes.
+    /// The certificates of the authorities that sign node certificates.
     pub authority: PathBuf,
 }
 
@@ -37,7 +37,7 @@ struct Content {
     authorities: Vec<CertificateDer<'static>>,
 }
 
-/// What new connections are made with.
+/// The TLS configuration for new connections.
 #[derive(Clone)]
 pub(super) struct Current {
     pub(super) acceptor: TlsAcceptor,
@@ -47,7 +47,7 @@ pub(super) struct Current {
     content: Arc<Content>,
 }
 
-/// The files, and what was last made of them.
+/// The files and the configuration last loaded from them.
 pub(crate) struct Certificates {
     files: TlsFiles,
     current: Mutex<Current>,
@@ -71,7 +71,10 @@ impl Certificates {
             tokio::time::sleep(RELOAD_EVERY).await;
             let error = self.reload().err();
             if let Some(error) = error.as_ref().filter(|_| error != reported) {
-                tracing::error!("direct connections keep the previous certificate: {error}");
+                tracing::error!(
+                    "cannot reload the certificates for direct connections; keeping the previous ones: \
+                         {error}"
+                );
             }
             reported = error;
         }
@@ -90,7 +93,7 @@ impl Certificates {
             old.is_revoked.send_replace(true);
         }
         *self.lock() = new;
-        tracing::info!("direct connections use the changed certificates");
+        tracing::info!("certificates for direct connections reloaded");
         Ok(())
     }
 
@@ -108,7 +111,7 @@ fn read(files: &TlsFiles) -> Result<Content, String> {
     })
 }
 
-/// The text of a PEM file. A byte-order mark would hide the section behind it.
+/// Reads a PEM file and removes byte-order marks, which would hide the following section.
 fn pem(path: &Path) -> Result<String, String> {
     let bytes = std::fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?;
     if let [0xff, 0xfe, ..] | [0xfe, 0xff, ..] = bytes[..] {

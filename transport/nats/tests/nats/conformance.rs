@@ -1,4 +1,4 @@
-//! The conformance suite of the bus, each promise against a real NATS server of its own.
+//! Runs the bus conformance suite, each test against its own NATS server.
 
 use crate::support::OnNats;
 

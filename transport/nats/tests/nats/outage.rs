@@ -1,4 +1,4 @@
-//! What an outage of the server does: it is told, calls fail at once, and all comes back by itself.
+//! Tests server outages: the state is reported, calls fail immediately, and the bus recovers automatically.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -11,20 +11,19 @@ use tokio::time::timeout;
 use transport::{Bus, BusError, BusState, Headers, Pattern, SubscribeOptions};
 use transport_nats::{NatsBus, NatsOptions};
 
-/// Waits until the state is told.
 async fn told(bus: &NatsBus, wanted: BusState) {
     let mut states = bus.watch_state();
     let reached = async { while states.next().await != Some(wanted) {} };
     timeout(PATIENCE, reached).await.unwrap();
 }
 
-/// Asks until there is an answer. Right after an outage others may not listen again yet.
+/// Repeats a request until it gets a reply. Right after an outage, other clients may not have resubscribed yet.
 async fn ask_until_answered(bus: &NatsBus, to: &str) {
     let answered = async {
         loop {
             match ask(bus, to, Duration::from_secs(1)).await {
                 Ok(answer) => return assert_eq!(&answer[..], b"hello"),
-                Err(BusError::Closed) => panic!("nobody closed the bus"),
+                Err(BusError::Closed) => panic!("the bus closed unexpectedly"),
                 Err(_) => tokio::time::sleep(Duration::from_millis(5)).await,
             }
         }
@@ -49,7 +48,7 @@ async fn a_killed_server_is_noticed_and_comes_back() {
         &b"hello"[..]
     );
 
-    // A request under way fails when the connection breaks, long before its deadline.
+    // A request in flight fails when the connection breaks, long before its deadline.
     let open = ask(&client, "outage.silence", PATIENCE * 10);
     let kill = async {
         silence.receive().await.unwrap();
@@ -60,7 +59,7 @@ async fn a_killed_server_is_noticed_and_comes_back() {
         .unwrap();
     assert_eq!(open, Err(BusError::Disconnected));
 
-    // While it is away, calls fail at once and nothing is kept for later.
+    // During the outage, calls fail immediately and nothing is buffered.
     told(&client, BusState::Disconnected).await;
     told(&server, BusState::Disconnected).await;
     assert_eq!(client.state(), BusState::Disconnected);
@@ -80,12 +79,9 @@ async fn a_killed_server_is_noticed_and_comes_back() {
         back.elapsed()
     );
     ask_until_answered(&client, "outage.echo").await;
-    println!(
-        "first answer {:?} after the server was back",
-        back.elapsed()
-    );
+    println!("first reply {:?} after the server was back", back.elapsed());
 
-    // Subscriptions that were there before are there again, without what the outage refused.
+    // Subscriptions are restored, and the messages rejected during the outage never arrive.
     client
         .publish(
             subject("outage.silence"),
@@ -136,7 +132,7 @@ async fn a_server_that_hangs_is_given_up_and_found_again() {
     let bus = nats.connect().await;
     nats.server.pause();
     let paused = Instant::now();
-    // The signal takes a moment; once it has stopped, nothing is answered, and the deadline holds.
+    // The signal takes effect with a delay. After that, requests must end at their deadline.
     let stopped = async {
         let deadline = Duration::from_millis(100);
         while let Err(BusError::NoResponders { .. }) = ask(&bus, "outage.echo", deadline).await {}
@@ -149,7 +145,7 @@ async fn a_server_that_hangs_is_given_up_and_found_again() {
     );
     assert!(unanswered, "{asked:?}");
     told(&bus, BusState::Disconnected).await;
-    println!("a hanging server was given up after {:?}", paused.elapsed());
+    println!("a hanging server was detected after {:?}", paused.elapsed());
     nats.server.resume();
     told(&bus, BusState::Connected).await;
     let answered = async {

@@ -1,5 +1,4 @@
-//! TLS, client certificates and NKeys against a real server: what is right connects, what is wrong
-//! is refused and says so.
+//! Tests TLS, client certificates, NKeys and permissions against a real server.
 
 use std::path::PathBuf;
 
@@ -10,14 +9,14 @@ use tests::wait::PATIENCE;
 use transport::{Bus, BusError, Headers, Pattern, SubscribeOptions};
 use transport_nats::{NatsAuth, NatsBus, NatsOptions};
 
-/// A server with a configuration of its own, and the folder that holds its files.
+/// Starts a server with the given configuration, stored in `directory`.
 fn server(folder: &TempDir, config: &str) -> Option<NatsServer> {
     let path = folder.path().join("server.conf");
     std::fs::write(&path, config).unwrap();
     NatsServer::start_with(&["--config", path.to_str().unwrap()])
 }
 
-/// Writes a certificate for loopback, signed by itself, and its key.
+/// Writes a self-signed loopback certificate and its key.
 fn certificate(folder: &TempDir, name: &str) -> (PathBuf, PathBuf) {
     let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     let (certificate, key) = (
@@ -51,7 +50,7 @@ async fn the_right_nkey_connects_and_another_does_not() {
         return;
     };
     let mut options = NatsOptions::new(server.url());
-    // As it stands in a file, with a line's end.
+    // With a trailing newline, as in a file.
     options.auth = NatsAuth::NKey {
         seed: format!("{}\n", key.seed().unwrap()),
     };

@@ -1,4 +1,4 @@
-//! What passes between our bus, a real server and foreign clients: credentials, headers, odd names.
+//! Tests interoperation with a real server and third-party clients: credentials, headers and unusual subjects.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
@@ -14,7 +14,7 @@ use transport::{
 };
 use transport_nats::{NatsAuth, NatsBus, NatsOptions};
 
-/// A client that speaks the text protocol, as a program in any language may.
+/// A client that speaks the NATS text protocol directly.
 struct Foreign {
     stream: BufReader<TcpStream>,
 }
@@ -42,7 +42,7 @@ impl Foreign {
         line.trim_end().to_owned()
     }
 
-    /// Waits until the server has handled what was written.
+    /// Waits until the server has processed everything written so far.
     fn sync(&mut self) {
         self.write("PING\r\n");
         while self.line() != "PONG" {}
@@ -120,7 +120,7 @@ async fn what_foreign_clients_send_is_bounded_and_harmless() {
         .await
         .unwrap();
     let mut foreign = Foreign::connect(&nats.server);
-    // A subject outside ASCII, headers twice and too long, an answer to a request nobody made.
+    // Non-ASCII and unusual subjects, a duplicate header, an oversized header and an invalid id.
     foreign.write("PUB foreign.größe _INBOX.größe 1\r\nx\r\nPUB foreign.a*b 1\r\nx\r\n");
     let long = "v".repeat(5_000);
     let head = format!("NATS/1.0\r\nA: 1\r\nA: 2\r\nLong: {long}\r\nTroupe-Message-Id: zz\r\n\r\n");
@@ -202,7 +202,7 @@ async fn a_server_without_tls_is_refused_where_tls_is_required() {
     refusal(&options).await;
 }
 
-/// More than the client library would hold by default (65,536), faster than anyone takes them.
+/// Sends more than the client library's default capacity of 65,536 before anything is consumed.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_flood_is_received_or_counted() {
     const SENT: usize = 100_000;
@@ -226,7 +226,7 @@ async fn a_flood_is_received_or_counted() {
         batch.clear();
     }
     assert_eq!((received, all.dropped(), receiver.overruns()), (SENT, 0, 0));
-    // The queue of `few` is filled by a task of its own, which may still be at work.
+    // A separate task fills the queue of `few` and may still be running.
     let counted = async {
         while few.dropped() < (SENT - 1_000) as u64 {
             tokio::time::sleep(Duration::from_millis(5)).await;

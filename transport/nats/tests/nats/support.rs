@@ -1,4 +1,4 @@
-//! What the tests against a real server share: a server of their own, connected buses, a responder.
+//! Helpers for tests against a real server.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,19 +11,19 @@ use transport::conformance::Harness;
 use transport::{Bus, BusError, Headers, Pattern, Subject, SubscribeOptions};
 use transport_nats::{NatsBus, NatsOptions};
 
-/// A server, and how to connect to it.
+/// A NATS server for one test.
 pub(crate) struct OnNats {
     pub(crate) server: NatsServer,
 }
 
 impl OnNats {
-    /// Starts a server; none where the user allows it to be missing.
+    /// Starts a server. Returns `None` if it is not installed and the user allows that.
     pub(crate) fn start() -> Option<Self> {
         let server = NatsServer::start()?;
         Some(Self { server })
     }
 
-    /// A connected bus.
+    /// Returns a connected bus.
     pub(crate) async fn connect(&self) -> NatsBus {
         let bus = NatsBus::connect(&NatsOptions::new(self.server.url()))
             .await
@@ -47,7 +47,7 @@ pub(crate) fn subject(text: &str) -> Subject {
     Subject::new(text).unwrap()
 }
 
-/// Answers everything on a subject with what was asked, until the bus is closed.
+/// Echoes every request on a subject until the bus is closed.
 pub(crate) async fn echo(bus: Arc<NatsBus>, on: &str) {
     let pattern = Pattern::new(on).unwrap();
     let mut requests = bus
@@ -56,7 +56,7 @@ pub(crate) async fn echo(bus: Arc<NatsBus>, on: &str) {
         .unwrap();
     tokio::spawn(async move {
         while let Some(request) = requests.receive().await {
-            // During an outage an answer cannot be given; the asker knows.
+            // Replying fails during an outage, which the requester notices itself.
             let _ = bus
                 .respond(&request, Headers::new(), request.payload.clone())
                 .await;
@@ -72,7 +72,7 @@ pub(crate) async fn ask(bus: &NatsBus, to: &str, deadline: Duration) -> Result<B
     asked.map(|answer| answer.payload)
 }
 
-/// Waits until the bus says why it is not let in, and gives the reason.
+/// Waits until the connection is rejected, and returns the reason.
 pub(crate) async fn refusal(options: &NatsOptions) -> String {
     let bus = NatsBus::connect(options).await.unwrap();
     let refused = async {
@@ -80,7 +80,7 @@ pub(crate) async fn refusal(options: &NatsOptions) -> String {
             match bus.wait_connected(Duration::from_millis(100)).await {
                 Err(BusError::Refused { reason }) => return reason,
                 Err(BusError::Disconnected) => {}
-                other => panic!("this connection must be refused: {other:?}"),
+                other => panic!("expected the connection to be rejected: {other:?}"),
             }
         }
     };

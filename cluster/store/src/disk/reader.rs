@@ -1,0 +1,68 @@
+//! Reads a group's committed state from other threads than the one that applies entries.
+
+use std::sync::{Arc, Weak};
+
+use bytes::Bytes;
+use cluster::store::merge::Range;
+use cluster::store::{Pair, StateRead, StateReader, StoreError, StoreView};
+
+use super::engine::Engine;
+use super::group::Group;
+use super::read::{get, scan};
+use super::view::DiskView;
+
+/// Does not keep the directory open after the node has shut down.
+pub(super) struct DiskReader {
+    pub(super) engine: Weak<Engine>,
+    pub(super) group: Arc<Group>,
+}
+
+impl DiskReader {
+    fn scan(&self, range: &Range<'_>) -> Result<Vec<Pair>, StoreError> {
+        match self.engine.upgrade() {
+            Some(engine) => scan(&engine, &self.group, None, range),
+            None => Err(StoreError::Closed {
+                group: self.group.id,
+            }),
+        }
+    }
+}
+
+impl StateRead for DiskReader {
+    fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        get(&self.group, key)
+    }
+
+    fn scan(
+        &self,
+        from: &[u8],
+        until: Option<&[u8]>,
+        limit: usize,
+    ) -> Result<Vec<Pair>, StoreError> {
+        self.scan(&Range::forward(from, until, limit))
+    }
+
+    fn scan_back(
+        &self,
+        from: &[u8],
+        until: Option<&[u8]>,
+        limit: usize,
+    ) -> Result<Vec<Pair>, StoreError> {
+        self.scan(&Range::backward(from, until, limit))
+    }
+}
+
+impl StateReader for DiskReader {
+    fn committed(&self) -> u64 {
+        self.group.committed()
+    }
+
+    fn view(&self) -> Result<Box<dyn StoreView>, StoreError> {
+        match self.engine.upgrade() {
+            Some(engine) => Ok(Box::new(DiskView::take(&engine, &self.group)?)),
+            None => Err(StoreError::Closed {
+                group: self.group.id,
+            }),
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! Requests that await a response. A finished or cancelled request is always removed.
+
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use tokio::sync::oneshot;
+use transport::BusMessage;
+
+/// The response to a request.
+pub(crate) enum Answer {
+    /// A reply from a subscriber.
+    Message(BusMessage),
+    /// The server reported that the subject has no subscriber.
+    NoResponders,
+}
+
+/// Open requests by number.
+#[derive(Default)]
+pub(crate) struct Pending {
+    next: AtomicU64,
+    open: Mutex<HashMap<u64, oneshot::Sender<Answer>>>,
+}
+
+/// A pending request. Dropping it removes the request.
+pub(crate) struct Ticket<'p> {
+    pending: &'p Pending,
+    pub(crate) id: u64,
+    /// The response, or an error if the connection was lost or the bus closed.
+    pub(crate) answer: oneshot::Receiver<Answer>,
+}
+
+impl Pending {
+    pub(crate) fn open(&self) -> Ticket<'_> {
+        let id = self.next.fetch_add(1, Ordering::Relaxed);
+        let (sender, answer) = oneshot::channel();
+        self.lock().insert(id, sender);
+        Ticket {
+            pending: self,
+            id,
+            answer,
+        }
+    }
+
+    pub(crate) fn complete(&self, id: u64, answer: Answer) {
+        let sender = self.lock().remove(&id);
+        if let Some(sender) = sender {
+            // The requester may have stopped waiting.
+            let _ = sender.send(answer);
+        }
+    }
+
+    /// Fails all pending requests.
+    pub(crate) fn fail_all(&self) {
+        let open = std::mem::take(&mut *self.lock());
+        drop(open);
+    }
+
+    fn lock(&self) -> MutexGuard<'_, HashMap<u64, oneshot::Sender<Answer>>> {
+        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for Ticket<'_> {
+    fn drop(&mut self) {
+        self.pending.lock().remove(&self.id);
+    }
+}

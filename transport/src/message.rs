@@ -1,0 +1,42 @@
+//! A message as a bus delivers it.
+
+use bytes::Bytes;
+
+use crate::headers::{Headers, NOBODY_LISTENS};
+use crate::subject::Subject;
+
+/// A received message.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BusMessage {
+    /// The subject that it was published to.
+    pub subject: Subject,
+    /// The subject for replies, if the sender expects any.
+    pub reply: Option<Subject>,
+    /// Its headers.
+    pub headers: Headers,
+    /// Its body.
+    pub payload: Bytes,
+}
+
+impl BusMessage {
+    /// Creates the notice sent to `reply` if a message with that reply subject has no subscriber.
+    #[must_use]
+    pub fn nobody_listens(reply: Subject) -> Self {
+        let mut headers = Headers::new();
+        headers
+            .set(NOBODY_LISTENS, "true")
+            .expect("the header is valid");
+        Self {
+            subject: reply,
+            reply: None,
+            headers,
+            payload: Bytes::new(),
+        }
+    }
+
+    /// Returns whether this is the bus's notice that a subject has no subscriber.
+    #[must_use]
+    pub fn is_nobody_listens(&self) -> bool {
+        self.headers.get(NOBODY_LISTENS).is_some()
+    }
+}
