@@ -1,9 +1,10 @@
 //! The response of `GET /v1/whoami`.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// The identity and permissions of the calling client.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct WhoView {
     /// The client's name. Absent on an unsecured node, which allows every request.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -1,9 +1,10 @@
 //! Types for listing and resolving an instance's open service calls.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// A service call that has not received its reply.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct CallView {
     /// The call's id, used in the `retry`, `answer` and `fail` routes.
     pub id: String,
@@ -28,7 +29,7 @@ pub struct CallView {
 }
 
 /// The error of a failed call attempt.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct CallErrorView {
     /// The time of the failure, in Unix milliseconds.
     pub at_ms: u64,
@@ -42,7 +43,7 @@ pub struct CallErrorView {
 }
 
 /// The body of `POST …/calls/{call}/fail`.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct FailCallRequest {
     /// The message of the error that the script receives; at most 1,000 bytes. Default: `an operator ended the call`.

@@ -1,9 +1,10 @@
 //! Types for cluster status and administration (`/v1/cluster`).
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// The state of the cluster as seen by the responding node.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ClusterView {
     /// The cluster's name.
     pub name: String,
@@ -34,7 +35,7 @@ pub struct ClusterView {
 }
 
 /// A member of the cluster.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct NodeView {
     /// The node's permanent id.
     pub id: u64,
@@ -66,7 +67,7 @@ pub struct NodeView {
 }
 
 /// A problem reported by a node.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct NodeProblem {
     /// `replica`, `disk`, `subscription`, `secrets` or `certificate`. Later releases may add kinds.
     pub kind: String,
@@ -77,7 +78,7 @@ pub struct NodeProblem {
 }
 
 /// The status of a shard.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ShardView {
     /// The shard's number.
     pub id: u32,
@@ -129,7 +130,7 @@ pub struct ShardView {
 }
 
 /// A replica that lags behind its leader.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct BehindView {
     /// The id of the replica's node.
     pub node: u64,
@@ -140,7 +141,7 @@ pub struct BehindView {
 }
 
 /// A requested placement of a shard.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct PlaceView {
     /// The shard's number.
     pub shard: u32,
@@ -153,7 +154,7 @@ pub struct PlaceView {
 }
 
 /// The body of `POST /v1/cluster/semantics`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SemanticsRequest {
     /// The semantics version to activate. Every member must support it.
@@ -161,7 +162,7 @@ pub struct SemanticsRequest {
 }
 
 /// The body of `POST /v1/cluster/shards/{shard}/transfer`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TransferRequest {
     /// The name or id of the new leader.
@@ -169,7 +170,7 @@ pub struct TransferRequest {
 }
 
 /// The body of `POST /v1/cluster/shards/{shard}/recover` and `POST /v1/cluster/system/recover`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RecoverRequest {
     /// The name or id of the node whose replica survives.
@@ -180,7 +181,7 @@ pub struct RecoverRequest {
 }
 
 /// The plan or result of recovering a shard from a single replica.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct RecoveryView {
     /// The shard's number.
     pub shard: u32,
@@ -197,7 +198,7 @@ pub struct RecoveryView {
 }
 
 /// The last known status of a replica.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ReplicaView {
     /// The id of the replica's node.
     pub node: u64,
@@ -212,7 +213,7 @@ pub struct ReplicaView {
 }
 
 /// The body of `POST /v1/cluster/rebalance`.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RebalanceRequest {
     /// Whether to return the planned moves without performing them. Default: false.
@@ -221,10 +222,17 @@ pub struct RebalanceRequest {
 }
 
 /// The moves planned by a rebalance.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct RebalanceView {
     /// The new placement of each shard that moves.
     pub changes: Vec<PlaceView>,
     /// The current state of the cluster.
     pub cluster: ClusterView,
+}
+
+/// The confirmation that a backup's resources are released.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ReleasedBackup {
+    /// The backup's `cut`.
+    pub released: u64,
 }

@@ -1,11 +1,12 @@
 //! Types for dead letters: messages that could not be delivered or processed.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::{ErrorView, JsonText};
 
 /// A page of dead letters.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct DeadLetterPage {
     /// The dead letters, ordered by shard and number.
     pub dead_letters: Vec<DeadLetterView>,
@@ -15,7 +16,7 @@ pub struct DeadLetterPage {
 }
 
 /// Selects the dead letters that match all given fields.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DeadLetterFilter {
     /// The recipient: a worker (`Order`) or an instance (`Order/17`).
@@ -33,14 +34,14 @@ pub struct DeadLetterFilter {
 }
 
 /// The result of retrying or discarding dead letters in bulk.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct DeadLettersDone {
     /// The number of dead letters that were retried or discarded.
     pub letters: u64,
 }
 
 /// A message that could not be delivered or processed.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct DeadLetterView {
     /// The shard that stores the dead letter.
     pub shard: u32,
@@ -66,4 +67,13 @@ impl DeadLetterView {
     pub fn name(&self) -> String {
         format!("{}/{}", self.shard, self.number)
     }
+}
+
+/// The identifier of a dead letter.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
+pub struct DeadLetterId {
+    /// The shard that stores it.
+    pub shard: u32,
+    /// Its number in that shard.
+    pub number: u64,
 }

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::{CallView, JsonText, ReactiveView};
 
 /// The body of `POST /v1/workers/{name}/instances`.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct StartRequest {
     /// The instance's key. By default, a worker with the `key` option derives it from `message`, a daemon uses
@@ -23,7 +24,7 @@ pub struct StartRequest {
 }
 
 /// The details of an instance.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct InstanceView {
     /// The worker's name.
     pub name: String,
@@ -92,7 +93,7 @@ pub struct InstanceView {
 }
 
 /// Unresolved side effects of one kind at one script line.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct UnresolvedView {
     /// `undo-failed`, `not-undone`, `interrupted` (a step whose undo was not recorded) or `open-call`.
     pub kind: String,
@@ -113,7 +114,7 @@ impl UnresolvedView {
 }
 
 /// The result of a function in the worker's `query` option.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct QueriedView {
     /// The returned value; absent for `undefined`.
     #[serde(
@@ -125,7 +126,7 @@ pub struct QueriedView {
 }
 
 /// A script error.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ErrorView {
     /// The stable error code.
     pub code: String,
@@ -140,7 +141,7 @@ pub struct ErrorView {
 }
 
 /// A frame of a script stack trace.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct StackFrame {
     /// The function's name, or its kind if it is anonymous.
     pub function: String,
@@ -153,7 +154,7 @@ pub struct StackFrame {
 }
 
 /// An entry in a list of instances.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct InstanceSummary {
     /// The worker's name.
     pub name: String,
@@ -168,7 +169,7 @@ pub struct InstanceSummary {
 }
 
 /// A page of instances.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct InstancePage {
     /// The instances, ordered by shard, name and key.
     pub instances: Vec<InstanceSummary>,
@@ -178,14 +179,14 @@ pub struct InstancePage {
 }
 
 /// Instance counts for each worker.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct CountPage {
     /// The counts, ordered by worker name.
     pub workers: Vec<CountView>,
 }
 
 /// The instance counts of one worker.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct CountView {
     /// The worker's name.
     pub name: String,
@@ -196,7 +197,7 @@ pub struct CountView {
 }
 
 /// A step in an instance's history.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct HistoryEvent {
     /// The step number.
     pub step: u64,
@@ -225,7 +226,7 @@ pub struct HistoryEvent {
 }
 
 /// A page of history.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct HistoryPage {
     /// The steps, oldest first.
     pub events: Vec<HistoryEvent>,
@@ -235,7 +236,7 @@ pub struct HistoryPage {
 }
 
 /// A message that a root instance sent to its outbox.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct OutboxMessage {
     /// The position in the outbox, as `INCARNATION-NUMBER`. Use it to resume a stream.
     pub id: String,
@@ -248,7 +249,7 @@ pub struct OutboxMessage {
 }
 
 /// A page of an instance's outbox.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct OutboxPage {
     /// The messages, oldest first.
     pub messages: Vec<OutboxMessage>,
@@ -258,7 +259,7 @@ pub struct OutboxPage {
 }
 
 /// A location in a script.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LineView {
     /// The source file.
     pub file: String,

@@ -1,9 +1,10 @@
 //! Types for containing a runaway worker: bulk actions, quotas and backlogs.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// The result of pausing, resuming, cancelling or killing all instances of a worker.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct WorkerActionView {
     /// The worker's name.
     pub name: String,
@@ -14,7 +15,7 @@ pub struct WorkerActionView {
 }
 
 /// The limits of a namespace. A missing field means unlimited.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct QuotaLimits {
     /// The maximum number of running instances.
@@ -26,7 +27,7 @@ pub struct QuotaLimits {
 }
 
 /// The quota and current usage of a namespace.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct QuotaView {
     /// The namespace.
     pub namespace: String,
@@ -41,14 +42,14 @@ pub struct QuotaView {
 }
 
 /// The workers and services that have a backlog or are paused, longest backlog first.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct BacklogPage {
     /// One entry for each worker or service.
     pub backlogs: Vec<BacklogView>,
 }
 
 /// The pending work of one worker or service, summed over all shards.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct BacklogView {
     /// The namespace.
     pub namespace: String,

@@ -6,6 +6,9 @@
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
+use utoipa::openapi::RefOr;
+use utoipa::openapi::schema::{ObjectBuilder, Schema, SchemaType};
+use utoipa::{PartialSchema, ToSchema};
 
 /// Any JSON value.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -53,6 +56,15 @@ impl JsonText {
         serde_json::from_str(self.as_str())
     }
 }
+
+impl PartialSchema for JsonText {
+    fn schema() -> RefOr<Schema> {
+        let any = ObjectBuilder::new().schema_type(SchemaType::AnyValue);
+        any.description(Some("Any JSON value.")).into()
+    }
+}
+
+impl ToSchema for JsonText {}
 
 impl PartialEq for JsonText {
     fn eq(&self, other: &JsonText) -> bool {

@@ -9,6 +9,7 @@ mod access;
 mod calls;
 mod cluster;
 mod dead_letters;
+mod health;
 mod instances;
 mod isolation;
 mod json;
@@ -24,9 +25,10 @@ pub use access::WhoView;
 pub use calls::{CallErrorView, CallView, FailCallRequest};
 pub use cluster::{
     BehindView, ClusterView, NodeProblem, NodeView, PlaceView, RebalanceRequest, RebalanceView,
-    RecoverRequest, RecoveryView, ReplicaView, SemanticsRequest, ShardView, TransferRequest,
+    RecoverRequest, RecoveryView, ReleasedBackup, ReplicaView, SemanticsRequest, ShardView, TransferRequest,
 };
-pub use dead_letters::{DeadLetterFilter, DeadLetterPage, DeadLetterView, DeadLettersDone};
+pub use dead_letters::{DeadLetterFilter, DeadLetterId, DeadLetterPage, DeadLetterView, DeadLettersDone};
+pub use health::{FailingSubscription, Readiness};
 pub use instances::{
     CountPage, CountView, ErrorView, HistoryEvent, HistoryPage, InstancePage, InstanceSummary,
     InstanceView, LineView, OutboxMessage, OutboxPage, QueriedView, StackFrame, StartRequest,

@@ -1,11 +1,12 @@
 //! Types for the status of a message and for its story: all messages that follow from one request.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::{ErrorView, JsonText};
 
 /// The acknowledgement of a message or start. The request is durable on a quorum of replicas.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Accepted {
     /// The message's id.
     pub message: String,
@@ -33,7 +34,7 @@ pub struct Accepted {
 }
 
 /// The saga steps, children and side effects that a killed or cancelled instance leaves behind.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct LeftView {
     /// The number of steps in open sagas. A cancellation undoes them; a kill does not.
     pub undos: usize,
@@ -54,7 +55,7 @@ pub struct LeftView {
 }
 
 /// The outcome of a turn or run.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Outcome {
     /// `waiting`, `completed`, `failed`, `killed`, `cancelled`, `dropped`, `kept` (left in the mailbox), `dead-letter`,
     /// or another status.
@@ -71,7 +72,7 @@ pub struct Outcome {
 }
 
 /// The status of a message.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct MessageView {
     /// The message's id.
     pub id: String,
@@ -93,7 +94,7 @@ pub struct MessageView {
 }
 
 /// A message in a story.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct StoryMessage {
     /// The message id.
     pub id: String,
@@ -122,7 +123,7 @@ pub struct StoryMessage {
 }
 
 /// A story: the causal tree of all messages that follow from one request, flattened into a list.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct StoryView {
     /// The id of the story's first message.
     pub root: String,

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::{HistoryEvent, JsonText, LineView};
 
 /// A history step and the state after it.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct PastStep {
     /// The history entry of the step.
     pub event: HistoryEvent,
@@ -28,7 +29,7 @@ pub struct PastStep {
 }
 
 /// A page of past states.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct PastPage {
     /// The steps, oldest first.
     pub steps: Vec<PastStep>,
@@ -42,7 +43,7 @@ pub struct PastPage {
 }
 
 /// The body of `POST /v1/moments`, which reads several instances at the same point in time.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MomentRequest {
     /// The instances, as `NAME/KEY`.
@@ -58,14 +59,14 @@ pub struct MomentRequest {
 }
 
 /// The states of several instances at the same point in time.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct MomentView {
     /// The instances, in request order.
     pub instances: Vec<StoodView>,
 }
 
 /// The state of an instance at a point in time.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct StoodView {
     /// The instance, as `NAME/KEY`.
     pub instance: String,
@@ -75,7 +76,7 @@ pub struct StoodView {
 }
 
 /// The result of replaying an instance's history and comparing it with the recorded results.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct VerificationView {
     /// The number of replayed turns.
     pub turns: u64,
@@ -94,7 +95,7 @@ pub struct VerificationView {
 }
 
 /// Selects the history to export as a recording, which `troupe test` can replay.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RecordRequest {
     /// The instances, as `NAME/KEY`. Their children are recorded too.
@@ -117,7 +118,7 @@ pub struct RecordRequest {
 }
 
 /// A history step with the details of its turn.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct StepView {
     /// The instance, as `NAME/KEY`.
     pub instance: String,
@@ -131,7 +132,7 @@ pub struct StepView {
 }
 
 /// The execution trace of a turn.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct TurnView {
     /// The line at which the run was waiting before the turn.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -150,7 +151,7 @@ pub struct TurnView {
 }
 
 /// An executed script command.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct CommandView {
     /// The command's location.
     pub at: LineView,
@@ -160,7 +161,7 @@ pub struct CommandView {
 }
 
 /// A message sent by a turn.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct SentView {
     /// `send`, `call`, `reply`, `spawn` or `kill`.
     pub kind: String,
@@ -173,7 +174,7 @@ pub struct SentView {
 }
 
 /// The result of searching a history for a step.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct FoundView {
     /// The matching step; absent if none has been found.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -186,7 +187,7 @@ pub struct FoundView {
 
 /// Describes a fork: a simulation that continues an instance from a past point with different inputs. It has no effect
 /// on the cluster.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ForkRequest {
     /// The fork point: a step (`41`, or `-3` from the end), a time in Unix milliseconds (`@1700000000000`) or a message
@@ -213,7 +214,7 @@ pub struct ForkRequest {
 }
 
 /// The differences between a fork and the real history.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ForkView {
     /// The step after which the fork starts.
     pub step: u64,
@@ -234,7 +235,7 @@ pub struct ForkView {
 }
 
 /// A message in the comparison of a fork with history.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct SaidView {
     /// The time since the fork point, in milliseconds.
     pub at_ms: u64,
@@ -249,7 +250,7 @@ pub struct SaidView {
 }
 
 /// An instance at the end of a fork.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ForkedView {
     /// The instance, as `NAME/KEY`.
     pub instance: String,
@@ -272,7 +273,7 @@ pub struct ForkedView {
 
 /// A query over the instances of a worker. Each expression is a function `(s, w) => …`, in which `s` is the outermost
 /// state and `w` has `states`, `key`, `status`, `step`, `failures`, `waiting` and `started`.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct QueryRequest {
     /// A filter expression. Default: all instances match.
@@ -303,7 +304,7 @@ fn rows_default() -> usize {
 }
 
 /// A page of query results.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct QueryPage {
     /// The number of instances scanned for this page.
     pub looked_at: u64,
@@ -327,7 +328,7 @@ pub struct QueryPage {
 }
 
 /// An instance that matches a query.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ChosenView {
     /// The instance, as `NAME/KEY`.
     pub instance: String,

@@ -1,11 +1,12 @@
 //! Problem details (RFC 9457), the body of every HTTP error response.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::JsonText;
 
 /// An error response in the format of RFC 9457.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Problem {
     /// The path of the documentation page for the error code.
     #[serde(rename = "type")]

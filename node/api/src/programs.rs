@@ -1,11 +1,12 @@
 //! Types for deploying, migrating and rolling back programs (`/v1/programs`).
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::ServiceView;
 
 /// The scripts to compile and deploy.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DeployRequest {
     /// The entry files. Each is compiled with its imports into one program.
@@ -19,7 +20,7 @@ pub struct DeployRequest {
 }
 
 /// Options for migrating running instances to a new program.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MigrateRequest {
     /// Whether to report what would happen to each instance without deploying or migrating anything. Default: false.
@@ -39,7 +40,7 @@ pub struct MigrateRequest {
 }
 
 /// A migration safety check that can be overridden.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Accept {
     /// A command was moved across a wait, so it runs twice or not at all
@@ -55,7 +56,7 @@ pub enum Accept {
 }
 
 /// A source file.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SourceFile {
     /// The file's `/`-separated path, relative to a root shared by all files in the request. Imports are resolved
@@ -66,7 +67,7 @@ pub struct SourceFile {
 }
 
 /// The result of a deploy.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct DeployResponse {
     /// One program for each entry file, in request order.
     pub programs: Vec<ProgramView>,
@@ -87,7 +88,7 @@ pub struct DeployResponse {
 }
 
 /// The result of a rollback or its dry run.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct RollbackResponse {
     /// The worker in the restored program.
     pub served: ServedView,
@@ -97,7 +98,7 @@ pub struct RollbackResponse {
 }
 
 /// The migration result for the running instances of one worker.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct MigratedView {
     /// The worker's name.
     pub name: String,
@@ -111,7 +112,7 @@ pub struct MigratedView {
 }
 
 /// A group of instances that wait at the same line.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct WaitView {
     /// The location of the wait, as `FILE:LINE`.
     pub at: String,
@@ -140,7 +141,7 @@ pub struct WaitView {
 }
 
 /// The states of an instance before and after a migration, as JSON strings. Long values are truncated.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ChangedStates {
     /// The states before the migration.
     pub before: String,
@@ -149,7 +150,7 @@ pub struct ChangedStates {
 }
 
 /// A worker that a deploy replaced.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ReplacedView {
     /// The worker's name.
     pub name: String,
@@ -162,7 +163,7 @@ pub struct ReplacedView {
 }
 
 /// The running instances of a worker that keep an older program.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct OlderView {
     /// The worker's name.
     pub name: String,
@@ -178,7 +179,7 @@ pub struct OlderView {
 }
 
 /// A deployed program.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ProgramView {
     /// The content hash, in lower-case hexadecimal.
     pub hash: String,
@@ -195,7 +196,7 @@ pub struct ProgramView {
 }
 
 /// A worker in a program.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct WorkerView {
     /// The name to which messages are sent.
     pub name: String,
@@ -226,7 +227,7 @@ impl WorkerView {
 }
 
 /// A currently deployed worker.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ServedView {
     /// The worker.
     #[serde(flatten)]
@@ -238,14 +239,14 @@ pub struct ServedView {
 }
 
 /// The deployed workers of a namespace.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ServedPage {
     /// The workers, ordered by name.
     pub workers: Vec<ServedView>,
 }
 
 /// A compiler warning.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct LintView {
     /// The stable lint code.
     pub code: String,

@@ -1,11 +1,12 @@
 //! Types for reading and streaming the results of reactive functions.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::JsonText;
 
 /// The result of a reactive function for one list of arguments.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ReactiveView {
     /// The function's name.
     pub name: String,
@@ -22,7 +23,7 @@ pub struct ReactiveView {
 }
 
 /// A source that a reactive function depends on.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct SourceView {
     /// The source, such as `Account/ann balance`, `Exposure/["ann"]` or `clock 1000`.
     pub source: String,
@@ -33,7 +34,7 @@ pub struct SourceView {
 
 /// An event in a stream of reactive results.
 // Clients deserialize it as a `ReactiveView`, because serde cannot read raw JSON through `flatten`.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, ToSchema)]
 pub struct ReactiveEvent {
     /// The position in the stream, as `INCARNATION-NUMBER`. Use it to resume the stream.
     pub id: String,

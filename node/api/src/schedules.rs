@@ -1,16 +1,17 @@
 //! Types for inspecting, triggering and backfilling schedules.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// The schedules of the deployed workers.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct SchedulePage {
     /// The schedules, ordered by worker name.
     pub schedules: Vec<ScheduleView>,
 }
 
 /// The schedule of a worker. Times are in UTC, in the format of the keys of scheduled runs.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ScheduleView {
     /// The worker's name.
     pub name: String,
@@ -36,7 +37,7 @@ pub struct ScheduleView {
 }
 
 /// A range of consecutive scheduled times that started no run.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct MissedView {
     /// The first missed time.
     pub first: String,
@@ -49,7 +50,7 @@ pub struct MissedView {
 }
 
 /// The time range to backfill. One run is started for each scheduled time in the range.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct BackfillRequest {
     /// The start of the range (inclusive), in Unix milliseconds.
@@ -60,7 +61,7 @@ pub struct BackfillRequest {
 }
 
 /// The runs of a trigger or backfill. A scheduled time that already has a run does not get another.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ScheduledRuns {
     /// The runs as `NAME/KEY`, ordered by scheduled time.
     pub runs: Vec<String>,

@@ -1,16 +1,17 @@
 //! Types for listing the external services that scripts use.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// The services that deployed scripts use.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ServicePage {
     /// The services, ordered by name.
     pub services: Vec<ServiceView>,
 }
 
 /// An external service: a name that scripts send to and that is not a worker.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ServiceView {
     /// The service's name.
     pub name: String,

@@ -38,17 +38,3 @@ pub fn seconds_left(pem: &[u8]) -> Option<i64> {
     let seconds = |time: Duration| i64::try_from(time.as_secs()).ok();
     Some(seconds(until.to_unix_duration())? - seconds(now)?)
 }
-
-/// Returns a blocking HTTP client that trusts the root certificates of this machine.
-pub(crate) fn https_agent(timeout: std::time::Duration) -> ureq::Agent {
-    use ureq::tls::{Certificate, RootCerts, TlsConfig};
-    let found = rustls_native_certs::load_native_certs().certs.into_iter();
-    let authorities = found.map(|certificate| Certificate::from_der(&certificate).to_owned());
-    let tls = TlsConfig::builder()
-        .root_certs(RootCerts::Specific(std::sync::Arc::new(authorities.collect())))
-        .unversioned_rustls_crypto_provider(std::sync::Arc::new(tokio_rustls::rustls::crypto::ring::default_provider()));
-    let config = ureq::Agent::config_builder()
-        .tls_config(tls.build())
-        .timeout_global(Some(timeout));
-    config.build().into()
-}

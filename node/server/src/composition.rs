@@ -30,7 +30,7 @@ use transport_memory::MemoryNetwork;
 use crate::access::{Access, AllowList};
 use crate::config::{Config, EMBEDDED};
 use crate::door::{Door, DoorLimits, answer_queries, balance_quotas, serve_bus};
-use crate::http::{Context, Encryption, Hosts, Server};
+use crate::http::{Context, Encryption, Hosts, RequestLatencies, Server};
 use crate::outgoing::{OutgoingClient, Outside};
 use crate::restoring;
 use crate::subscriptions::serve_subscriptions;
@@ -95,6 +95,7 @@ impl Node {
             door: Arc::clone(&served),
             leaving: left,
             spans: counts,
+            request_latencies: RequestLatencies::default(),
             large_bodies: Context::large_bodies(),
             hosts: Hosts::new(&config.http_hosts, config.public_url.as_deref(), http),
             access: access(config, http)?,

@@ -9,6 +9,7 @@ pub mod composition;
 pub mod config;
 pub mod door;
 pub mod http;
+mod https_client;
 pub mod outgoing;
 pub mod restoring;
 pub mod schedules;

@@ -21,7 +21,7 @@ const BLOCK: u64 = 256;
 const PATIENCE: Duration = Duration::from_secs(2);
 
 /// The step to search for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize, utoipa::ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Find {
     /// The first step after which the expression is truthy.

@@ -10,17 +10,18 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use cluster_raft::backup::Backup;
 use serde::Deserialize;
-use serde_json::{Value, json};
 
 use super::Context;
 use super::request::Parameters;
 use crate::door::DoorError;
 
 /// `?cut=N&from=BYTE`
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(super) struct GoOn {
+    /// The `cut` of an interrupted backup, to resume it.
     cut: Option<u64>,
+    /// The byte offset at which to resume.
     from: Option<u64>,
 }
 
@@ -45,9 +46,10 @@ pub(super) async fn make(
 }
 
 /// `?cut=N`
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Whole {
+    /// The backup's `cut`.
     cut: u64,
 }
 
@@ -55,9 +57,9 @@ pub(super) struct Whole {
 pub(super) async fn release(
     State(context): State<Context>,
     Parameters(whole): Parameters<Whole>,
-) -> Result<Json<Value>, DoorError> {
+) -> Result<Json<api::ReleasedBackup>, DoorError> {
     context.door()?.release_backup(whole.cut)?;
-    Ok(Json(json!({ "released": whole.cut })))
+    Ok(Json(api::ReleasedBackup { released: whole.cut }))
 }
 
 async fn next(mut backup: Backup) -> std::io::Result<Option<(bytes::Bytes, Backup)>> {

@@ -8,34 +8,13 @@ use cluster::dispatch::CallOrder;
 
 use super::instances::{instance_address, show};
 use super::request::{Body, Place, WaitName, delivery};
-use super::{Context, Routes};
-use crate::access::Need;
+use super::Context;
 use crate::door::{Consistency, DoorError};
 
 /// The maximum size in bytes of a failure message, which is stored in history.
 const MESSAGE_BYTES_MAX: usize = 1000;
 
-/// Adds the routes of open calls.
-pub(super) fn routes(routes: Routes) -> Routes {
-    routes
-        .post(
-            "/workers/{name}/instances/{key}/calls/{call}/retry",
-            Need::Operate,
-            retry,
-        )
-        .post(
-            "/workers/{name}/instances/{key}/calls/{call}/answer",
-            Need::Operate,
-            answer,
-        )
-        .post(
-            "/workers/{name}/instances/{key}/calls/{call}/fail",
-            Need::Operate,
-            fail,
-        )
-}
-
-async fn retry(
+pub(super) async fn retry(
     State(context): State<Context>,
     place: Place,
     headers: HeaderMap,
@@ -43,7 +22,7 @@ async fn retry(
     carry_out(&context, &place, &headers, CallOrder::Retry).await
 }
 
-async fn answer(
+pub(super) async fn answer(
     State(context): State<Context>,
     place: Place,
     headers: HeaderMap,
@@ -53,7 +32,7 @@ async fn answer(
     carry_out(&context, &place, &headers, CallOrder::Answer(reply)).await
 }
 
-async fn fail(
+pub(super) async fn fail(
     State(context): State<Context>,
     place: Place,
     headers: HeaderMap,

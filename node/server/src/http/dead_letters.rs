@@ -1,6 +1,6 @@
 //! `/v1/dead-letters`: lists, retries and discards dead letters.
 
-use api::{DeadLetterFilter, DeadLetterPage, DeadLetterView, DeadLettersDone};
+use api::{DeadLetterId, DeadLetterFilter, DeadLetterPage, DeadLetterView, DeadLettersDone};
 use axum::Json;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
@@ -8,7 +8,6 @@ use cluster::codes;
 use cluster::outcome::Refusal;
 use cluster::record::DeadLetter;
 use serde::Deserialize;
-use serde_json::{Value, json};
 use transport::{Namespace, ShardId};
 
 use super::request::{Body, Parameters, Place, WaitName, delivery};
@@ -20,7 +19,7 @@ use crate::door::{Consistency, DoorError, LetterName, Settling};
 const PAGE_MAX: usize = 1000;
 
 /// `?from=&after=&limit=` and the fields of a filter.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ListParameters {
     /// The lowest dead letter number to list in each shard.
@@ -28,11 +27,16 @@ pub(super) struct ListParameters {
     from: u64,
     /// The last dead letter of the previous page, as `SHARD/NUMBER`.
     after: Option<String>,
+    /// The maximum number of items on the page (default 100).
     #[serde(default = "page_default")]
     limit: usize,
+    /// Lists only messages to this worker or instance.
     to: Option<String>,
+    /// Lists only dead letters with this error code.
     code: Option<String>,
+    /// Lists only dead letters from this time on, in milliseconds since 1970.
     since_ms: Option<u64>,
+    /// Lists only dead letters before this time, in milliseconds since 1970.
     before_ms: Option<u64>,
 }
 
@@ -135,7 +139,7 @@ pub(super) async fn retry(
     State(context): State<Context>,
     place: Place,
     headers: HeaderMap,
-) -> Result<(StatusCode, Json<Value>), DoorError> {
+) -> Result<(StatusCode, Json<DeadLetterId>), DoorError> {
     let (shard, number) = letter(&context, &place).await?;
     context
         .door()?
@@ -143,7 +147,7 @@ pub(super) async fn retry(
         .await?;
     Ok((
         StatusCode::ACCEPTED,
-        Json(json!({ "shard": shard.0, "number": number })),
+        Json(DeadLetterId { shard: shard.0, number }),
     ))
 }
 
@@ -152,7 +156,7 @@ pub(super) async fn discard(
     State(context): State<Context>,
     place: Place,
     headers: HeaderMap,
-) -> Result<(StatusCode, Json<Value>), DoorError> {
+) -> Result<(StatusCode, Json<DeadLetterId>), DoorError> {
     let (shard, number) = letter(&context, &place).await?;
     context
         .door()?
@@ -160,7 +164,7 @@ pub(super) async fn discard(
         .await?;
     Ok((
         StatusCode::OK,
-        Json(json!({ "shard": shard.0, "number": number })),
+        Json(DeadLetterId { shard: shard.0, number }),
     ))
 }
 

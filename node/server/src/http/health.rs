@@ -8,11 +8,11 @@ mod problems;
 
 use std::collections::BTreeSet;
 
+use api::{FailingSubscription, Readiness};
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use cluster_raft::routing::REMOVED;
-use serde_json::{Value, json};
 use transport::{NodeId, ShardId};
 
 use super::Context;
@@ -24,17 +24,17 @@ pub(super) async fn live() -> &'static str {
 }
 
 /// `GET /readyz`
-pub(super) async fn ready(State(context): State<Context>) -> (StatusCode, Json<Value>) {
-    let (ready, body) = readiness(&context);
-    let status = match ready {
+pub(super) async fn ready(State(context): State<Context>) -> (StatusCode, Json<Readiness>) {
+    let body = readiness(&context);
+    let status = match body.ready {
         true => StatusCode::OK,
         false => StatusCode::SERVICE_UNAVAILABLE,
     };
     (status, Json(body))
 }
 
-/// Returns whether the node is ready, and the body of `/readyz`.
-pub(super) fn readiness(context: &Context) -> (bool, Value) {
+/// Returns the body of `/readyz`.
+pub(super) fn readiness(context: &Context) -> Readiness {
     let leaving = *context.leaving.borrow();
     let (mut shards, mut led, mut serves, mut obstacle) = (0, 0, false, None);
     let mut unheard = Vec::new();
@@ -58,15 +58,7 @@ pub(super) fn readiness(context: &Context) -> (bool, Value) {
         (_, false, _) => Some(door.err().unwrap_or(DoorError::NotReady).to_string()),
         _ => None,
     };
-    let ready = reason.is_none();
-    let mut body = json!({ "ready": ready, "leaving": leaving, "shards": shards, "led": led });
-    if let Some(reason) = reason {
-        body["reason"] = Value::from(reason);
-    }
-    if !unheard.is_empty() {
-        body["unheard"] = Value::from(unheard);
-    }
-    (ready, body)
+    Readiness { ready: reason.is_none(), leaving, shards, led, reason, failing_subscriptions: unheard }
 }
 
 /// Returns the reason if this node cannot reach a majority of the nodes.
@@ -120,10 +112,10 @@ fn without_quorum(door: &Door, leaderless: &[ShardId]) -> Option<String> {
 }
 
 /// Returns the failing subscriptions on this node.
-fn of_subscriptions(door: &Door) -> Vec<Value> {
+fn of_subscriptions(door: &Door) -> Vec<FailingSubscription> {
     let unheard = door.subscriptions().unheard().into_iter();
     let shown = unheard.map(|one| {
-        json!({ "worker": one.worker.to_string(), "subscribe": one.source, "reason": one.reason })
+        FailingSubscription { worker: one.worker.to_string(), subscribe: one.source, reason: one.reason }
     });
     shown.collect()
 }

@@ -24,11 +24,13 @@ use crate::door::{Consistency, DoorError, questions};
 const PAGE_MAX: usize = 1000;
 
 /// `?limit=&cursor=`
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(super) struct PageParameters {
+    /// The maximum number of items on the page (default 100).
     #[serde(default = "page_default")]
     limit: usize,
+    /// The first step to return: `next` of the previous page.
     #[serde(default)]
     cursor: u64,
 }

@@ -12,14 +12,16 @@ use super::{Context, messages, views};
 use crate::door::{Consistency, DoorError, KillCall, StartCall};
 
 /// `?consistency=`
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ReadParameters {
+    /// How current the result must be (default `linearisable`).
     #[serde(default)]
+    #[param(inline)]
     consistency: ConsistencyName,
 }
 
-#[derive(Clone, Copy, Debug, Default, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Deserialize, utoipa::ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum ConsistencyName {
     #[default]
@@ -180,11 +182,14 @@ pub(super) async fn kill(
 }
 
 /// `?wait=&undo=`
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(super) struct KillParameters {
+    /// The event to wait for before responding (default `commit`). After 60 seconds the response is 202.
     #[serde(default)]
+    #[param(inline)]
     wait: WaitName,
+    /// Cancels the run, so that its sagas are undone, instead of killing it.
     #[serde(default)]
     undo: bool,
 }

@@ -20,15 +20,18 @@ const PAGE_MAX: usize = 1000;
 const CANCELLED: &str = "cancelled";
 
 /// `?status=&where=&limit=&cursor=`
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ListParameters {
+    /// The required status: `waiting`, `paused`, `backing-off`, `completed`, `failed`, `killed` or `cancelled`.
     status: Option<String>,
     /// The required labels, in query string syntax: `status=paid&city=Bern`.
     #[serde(rename = "where")]
     labels: Option<String>,
+    /// The maximum number of items on the page (default 100).
     #[serde(default = "page_default")]
     limit: usize,
+    /// `next` of the previous page.
     cursor: Option<String>,
 }
 

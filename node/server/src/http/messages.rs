@@ -14,17 +14,21 @@ use super::request::{Body, Parameters, Place, WaitName, delivery};
 use crate::door::{Admitted, Delivery, DoorError, SendCall, Wait};
 
 /// `?wait=&start=`
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(super) struct SendParameters {
+    /// The event to wait for before responding (default `commit`). After 60 seconds the response is 202.
     #[serde(default)]
+    #[param(inline)]
     wait: WaitName,
+    /// Whether the message may start a run (default `allowed`).
     #[serde(default)]
+    #[param(inline)]
     start: StartName,
 }
 
 /// Whether a message may start a run.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, utoipa::ToSchema)]
 #[serde(rename_all = "lowercase")]
 enum StartName {
     /// The message starts a run if the worker allows it.

@@ -1,307 +1,220 @@
 //! `/metrics`: the node's metrics in the Prometheus text format.
+//!
+//! Most values are counted by the component that owns them, and are read when Prometheus scrapes.
 
+mod latencies;
 mod workers;
 
+use std::fmt;
+use std::sync::atomic::Ordering;
+
 use axum::extract::State;
-use axum::http::header;
-use axum::response::IntoResponse;
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
 use cluster_raft::Groups;
 use cluster_raft::log::LogStatistics;
 use cluster_raft::memory::MemoryStatistics;
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::{DescriptorEncoder as Encoder, EncodeMetric, prometheus_text};
+use prometheus_client::metrics::counter::ConstCounter;
+use prometheus_client::metrics::gauge::ConstGauge;
+use prometheus_client::registry::Registry;
 
 use super::Context;
 use super::health::readiness;
 use crate::door::Door;
-
-/// Name, type, help and value.
-type Row = (&'static str, &'static str, &'static str, u64);
+pub use latencies::RequestLatencies;
 
 /// `GET /metrics`
-pub(super) async fn show(State(context): State<Context>) -> impl IntoResponse {
-    let door = context.door();
-    let mut rows = Vec::from(of_node(&context));
-    match &door {
-        Ok(door) => {
-            let groups = door.groups();
-            let is_full = groups.shortage().is_some();
-            rows.extend(of_log(groups.log_statistics(), is_full));
-            rows.extend(of_shards(door));
-            rows.extend(of_repairs(groups));
-            rows.extend(of_memory(groups.memory_statistics()));
-            rows.extend(of_history(groups));
-            rows.extend(of_payloads(groups));
-            rows.extend(of_requests(door));
-            rows.extend(of_subscriptions(door));
-        }
-        Err(_) => {
-            let counts = context.beginning.counts().into_iter();
-            rows.extend(counts.flat_map(|counts| {
-                let log = of_log(counts.log, counts.is_full);
-                log.into_iter().chain(of_memory(counts.memory))
-            }));
-        }
-    }
-    rows.extend([
-        (
-            "troupe_spans_exported_total",
-            "counter",
-            "Spans exported",
-            context.spans_exported(),
-        ),
-        (
-            "troupe_spans_dropped_total",
-            "counter",
-            "Spans dropped because the queue was full or the export failed",
-            context.spans_dropped(),
-        ),
-    ]);
-    rows.extend(of_secrets(&context));
+pub(super) async fn show(State(context): State<Context>) -> Response {
+    let mut registry = Registry::default();
+    registry.register_collector(Box::new(Scrape(context)));
     let mut text = String::new();
-    for (name, kind, help, value) in rows {
-        text.push_str(&format!(
-            "# HELP {name} {help}\n# TYPE {name} {kind}\n{name} {value}\n"
-        ));
+    match prometheus_text::encode(&mut text, &registry) {
+        Ok(()) => ([(header::CONTENT_TYPE, prometheus_text::CONTENT_TYPE)], text).into_response(),
+        Err(fmt::Error) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
     }
-    if let Ok(door) = &door {
-        workers::write(&mut text, door.groups());
-    }
-    ([(header::CONTENT_TYPE, "text/plain; version=0.0.4")], text)
 }
 
-fn of_secrets(context: &Context) -> Vec<Row> {
-    let mut rows = Vec::new();
+struct Scrape(Context);
+
+impl fmt::Debug for Scrape {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str("Scrape")
+    }
+}
+
+impl Collector for Scrape {
+    fn encode(&self, mut encoder: Encoder<'_>) -> fmt::Result {
+        let (out, context) = (&mut encoder, &self.0);
+        node_metrics(out, context)?;
+        span_metrics(out, context)?;
+        secret_metrics(out, context)?;
+        context.request_latencies.encode(out)?;
+        let Ok(door) = context.door() else {
+            // A starting node reports what it has opened so far.
+            return context.beginning.counts().map_or(Ok(()), |counts| {
+                log_metrics(out, counts.log, counts.is_full)?;
+                memory_metrics(out, counts.memory)
+            });
+        };
+        let groups = door.groups();
+        log_metrics(out, groups.log_statistics(), groups.shortage().is_some())?;
+        shard_metrics(out, door)?;
+        repair_metrics(out, groups)?;
+        memory_metrics(out, groups.memory_statistics())?;
+        history_metrics(out, groups)?;
+        payload_metrics(out, groups)?;
+        request_metrics(out, door)?;
+        subscription_metrics(out, door)?;
+        latencies::encode(out, groups.latencies())?;
+        workers::encode(out, groups)
+    }
+}
+
+/// Encodes metrics without labels, each given as `TYPE NAME = VALUE, HELP;`.
+macro_rules! metrics {
+    ($out:ident; $($kind:ident $name:ident = $value:expr, $help:literal;)*) => {{
+        $($kind($out, stringify!($name), $help, $value)?;)*
+        Ok(())
+    }};
+}
+
+fn gauge(out: &mut Encoder<'_>, name: &str, help: &str, value: u64) -> fmt::Result {
+    let gauge = ConstGauge::new(value);
+    gauge.encode(out.encode_descriptor(name, help, None, gauge.metric_type())?)
+}
+
+fn counter(out: &mut Encoder<'_>, name: &str, help: &str, value: u64) -> fmt::Result {
+    // The encoder appends the suffix itself.
+    let (name, counter) = (name.trim_end_matches("_total"), ConstCounter::new(value));
+    counter.encode(out.encode_descriptor(name, help, None, counter.metric_type())?)
+}
+
+fn span_metrics(out: &mut Encoder<'_>, context: &Context) -> fmt::Result {
+    let counts = context.spans.clone().unwrap_or_default();
+    metrics! { out;
+        counter troupe_spans_exported_total = counts.exported.load(Ordering::Relaxed),
+            "Spans exported";
+        counter troupe_spans_dropped_total = counts.dropped.load(Ordering::Relaxed),
+            "Spans dropped because the queue was full or the export failed";
+    }
+}
+
+fn secret_metrics(out: &mut Encoder<'_>, context: &Context) -> fmt::Result {
     let encryption = context.encryption.as_ref();
-    if let Some(left) = encryption.and_then(|encryption| encryption.seconds_left()) {
-        rows.push((
-            "troupe_certificate_seconds_left",
-            "gauge",
-            "Seconds until the node's TLS certificate expires",
-            left,
-        ));
+    if let Some(seconds) = encryption.and_then(|encryption| encryption.seconds_left()) {
+        let help = "Seconds until the node's TLS certificate expires";
+        gauge(out, "troupe_certificate_seconds_left", help, seconds)?;
     }
-    if let Some(access) = &context.access {
-        let is_refused =
-            access.is_refused() || encryption.is_some_and(|encryption| encryption.is_refused());
-        rows.push((
-            "troupe_secrets_refused",
-            "gauge",
-            "1 if a file in the secrets directory is invalid and its previous version is still in use",
-            u64::from(is_refused),
-        ));
+    let Some(access) = &context.access else {
+        return Ok(());
+    };
+    let is_invalid = access.is_refused() || encryption.is_some_and(|encryption| encryption.is_refused());
+    metrics! { out;
+        gauge troupe_secrets_refused = u64::from(is_invalid),
+            "1 if a file in the secrets directory is invalid and its previous version is still in use";
     }
-    rows
 }
 
-fn of_log(log: LogStatistics, is_full: bool) -> [Row; 5] {
-    [
-        (
-            "troupe_log_flushes_total",
-            "counter",
-            "Log flushes",
-            log.flushes,
-        ),
-        (
-            "troupe_log_entries_total",
-            "counter",
-            "Entries written to the log",
-            log.entries,
-        ),
-        (
-            "troupe_log_bytes_total",
-            "counter",
-            "Bytes written to the log",
-            log.bytes,
-        ),
-        (
-            "troupe_log_segments",
-            "gauge",
-            "Log segments in use",
-            log.segments,
-        ),
-        (
-            "troupe_disk_full",
-            "gauge",
-            "1 if the disk is full and the node rejects new work",
-            u64::from(is_full),
-        ),
-    ]
+fn log_metrics(out: &mut Encoder<'_>, log: LogStatistics, is_full: bool) -> fmt::Result {
+    metrics! { out;
+        counter troupe_log_flushes_total = log.flushes,
+            "Log flushes";
+        counter troupe_log_entries_total = log.entries,
+            "Entries written to the log";
+        counter troupe_log_bytes_total = log.bytes,
+            "Bytes written to the log";
+        gauge troupe_log_segments = log.segments,
+            "Log segments in use";
+        gauge troupe_disk_full = u64::from(is_full),
+            "1 if the disk is full and the node rejects new work";
+    }
 }
 
-fn of_subscriptions(door: &Door) -> [Row; 4] {
+fn subscription_metrics(out: &mut Encoder<'_>, door: &Door) -> fmt::Result {
     let subscriptions = door.subscriptions();
-    [
-        (
-            "troupe_subscription_refused_total",
-            "counter",
-            "Subscription messages dropped because no worker can accept them",
-            door.heard_refused(),
-        ),
-        (
-            "troupe_subscriptions",
-            "gauge",
-            "Worker subscriptions served by this node",
-            subscriptions.served(),
-        ),
-        (
-            "troupe_subscriptions_unheard",
-            "gauge",
-            "Worker subscriptions that are failing; /readyz lists the reasons",
-            subscriptions.unheard().len() as u64,
-        ),
-        (
-            "troupe_subscriptions_renewed_total",
-            "counter",
-            "JetStream consumers that were lost and had to be recreated",
-            subscriptions.renewed(),
-        ),
-    ]
+    metrics! { out;
+        counter troupe_subscription_refused_total = door.heard_refused(),
+            "Subscription messages dropped because no worker can accept them";
+        gauge troupe_subscriptions = subscriptions.served(),
+            "Worker subscriptions served by this node";
+        gauge troupe_subscriptions_unheard = subscriptions.unheard().len() as u64,
+            "Worker subscriptions that are failing; /readyz lists the reasons";
+        counter troupe_subscriptions_renewed_total = subscriptions.renewed(),
+            "JetStream consumers that were lost and had to be recreated";
+    }
 }
 
-fn of_requests(door: &Door) -> [Row; 5] {
+fn request_metrics(out: &mut Encoder<'_>, door: &Door) -> fmt::Result {
     let (under_way, waiting) = door.requests();
     let snapshots = door.groups().snapshots();
-    [
-        (
-            "troupe_requests",
-            "gauge",
-            "Client requests in flight",
-            under_way,
-        ),
-        (
-            "troupe_requests_waiting",
-            "gauge",
-            "Client requests queued for admission",
-            waiting,
-        ),
-        (
-            "troupe_snapshots_sending",
-            "gauge",
-            "Snapshots being sent to other nodes",
-            snapshots.sending,
-        ),
-        (
-            "troupe_snapshots_waiting",
-            "gauge",
-            "Snapshots queued for sending",
-            snapshots.waiting,
-        ),
-        (
-            "troupe_snapshots_waited_total",
-            "counter",
-            "Snapshots that were queued before being sent",
-            snapshots.waited,
-        ),
-    ]
+    metrics! { out;
+        gauge troupe_requests = under_way,
+            "Client requests in flight";
+        gauge troupe_requests_waiting = waiting,
+            "Client requests queued for admission";
+        gauge troupe_snapshots_sending = snapshots.sending,
+            "Snapshots being sent to other nodes";
+        gauge troupe_snapshots_waiting = snapshots.waiting,
+            "Snapshots queued for sending";
+        counter troupe_snapshots_waited_total = snapshots.waited,
+            "Snapshots that were queued before being sent";
+    }
 }
 
-fn of_memory(memory: MemoryStatistics) -> [Row; 4] {
-    [
-        (
-            "troupe_workers_decoded_bytes",
-            "gauge",
-            "Estimated memory used by decoded instances",
-            memory.worker_bytes,
-        ),
-        (
-            "troupe_workers_decoded_bytes_max",
-            "gauge",
-            "Memory limit for decoded instances",
-            memory.worker_bytes_max,
-        ),
-        (
-            "troupe_state_unflushed_bytes",
-            "gauge",
-            "Bytes of state changes not yet flushed to disk",
-            memory.unflushed_bytes,
-        ),
-        (
-            "troupe_state_unflushed_bytes_max",
-            "gauge",
-            "Unflushed bytes above which client requests are rejected",
-            memory.unflushed_bytes_max,
-        ),
-    ]
+fn memory_metrics(out: &mut Encoder<'_>, memory: MemoryStatistics) -> fmt::Result {
+    metrics! { out;
+        gauge troupe_workers_decoded_bytes = memory.worker_bytes,
+            "Estimated memory used by decoded instances";
+        gauge troupe_workers_decoded_bytes_max = memory.worker_bytes_max,
+            "Memory limit for decoded instances";
+        gauge troupe_state_unflushed_bytes = memory.unflushed_bytes,
+            "Bytes of state changes not yet flushed to disk";
+        gauge troupe_state_unflushed_bytes_max = memory.unflushed_bytes_max,
+            "Unflushed bytes above which client requests are rejected";
+    }
 }
 
-fn of_history(groups: &Groups) -> [Row; 4] {
+fn history_metrics(out: &mut Encoder<'_>, groups: &Groups) -> fmt::Result {
     let (history, bytes_max) = groups.history();
-    [
-        (
-            "troupe_history_bytes",
-            "gauge",
-            "Bytes of history retained by this node's shards, before compression",
-            history.bytes,
-        ),
-        (
-            "troupe_history_bytes_max",
-            "gauge",
-            "History size above which the oldest steps are pruned early; 0 if unlimited",
-            bytes_max,
-        ),
-        (
-            "troupe_history_pruned_steps_total",
-            "counter",
-            "History steps pruned before the end of their retention period",
-            history.pruned_steps,
-        ),
-        (
-            "troupe_message_records",
-            "gauge",
-            "Stored message records that are not history steps",
-            history.message_records,
-        ),
-    ]
+    metrics! { out;
+        gauge troupe_history_bytes = history.bytes,
+            "Bytes of history retained by this node's shards, before compression";
+        gauge troupe_history_bytes_max = bytes_max,
+            "History size above which the oldest steps are pruned early; 0 if unlimited";
+        counter troupe_history_pruned_steps_total = history.pruned_steps,
+            "History steps pruned before the end of their retention period";
+        gauge troupe_message_records = history.message_records,
+            "Stored message records that are not history steps";
+    }
 }
 
-fn of_payloads(groups: &Groups) -> [Row; 4] {
+fn payload_metrics(out: &mut Encoder<'_>, groups: &Groups) -> fmt::Result {
     let payloads = groups.payload_statistics();
-    [
-        (
-            "troupe_payloads",
-            "gauge",
-            "Large payloads stored outside the log",
-            payloads.count,
-        ),
-        (
-            "troupe_payloads_bytes",
-            "gauge",
-            "Bytes of large payloads stored outside the log",
-            payloads.bytes,
-        ),
-        (
-            "troupe_payloads_removed_total",
-            "counter",
-            "Large payloads removed because they were no longer referenced",
-            payloads.removed,
-        ),
-        (
-            "troupe_payloads_fetched_total",
-            "counter",
-            "Missing large payloads fetched from another node",
-            payloads.fetched,
-        ),
-    ]
+    metrics! { out;
+        gauge troupe_payloads = payloads.count,
+            "Large payloads stored outside the log";
+        gauge troupe_payloads_bytes = payloads.bytes,
+            "Bytes of large payloads stored outside the log";
+        counter troupe_payloads_removed_total = payloads.removed,
+            "Large payloads removed because they were no longer referenced";
+        counter troupe_payloads_fetched_total = payloads.fetched,
+            "Missing large payloads fetched from another node";
+    }
 }
 
-fn of_node(context: &Context) -> [Row; 2] {
+fn node_metrics(out: &mut Encoder<'_>, context: &Context) -> fmt::Result {
     let serves = context.door().is_ok_and(|door| !door.groups().is_removed());
-    [
-        (
-            "troupe_serving",
-            "gauge",
-            "1 if the node is serving, 0 while it is starting or after it was removed",
-            u64::from(serves),
-        ),
-        (
-            "troupe_ready",
-            "gauge",
-            "1 if /readyz returns 200",
-            u64::from(readiness(context).0),
-        ),
-    ]
+    metrics! { out;
+        gauge troupe_serving = u64::from(serves),
+            "1 if the node is serving, 0 while it is starting or after it was removed";
+        gauge troupe_ready = u64::from(readiness(context).ready),
+            "1 if /readyz returns 200";
+    }
 }
 
-fn of_shards(door: &Door) -> [Row; 3] {
+fn shard_metrics(out: &mut Encoder<'_>, door: &Door) -> fmt::Result {
     let (groups, shards) = (door.groups(), door.shards());
     // Only a leader with a quorum counts, as in /readyz.
     let led_by = |node| {
@@ -310,55 +223,27 @@ fn of_shards(door: &Door) -> [Row; 3] {
             .filter(|shard| groups.leader_of(**shard) == node);
         led.count() as u64
     };
-    [
-        (
-            "troupe_shards",
-            "gauge",
-            "Shards in the cluster",
-            shards.len() as u64,
-        ),
-        (
-            "troupe_shards_led",
-            "gauge",
-            "Shards that this node leads with a quorum",
-            led_by(Some(groups.local())),
-        ),
-        (
-            "troupe_shards_leaderless",
-            "gauge",
-            "Shards for which this node knows no leader with a quorum",
-            led_by(None),
-        ),
-    ]
+    metrics! { out;
+        gauge troupe_shards = shards.len() as u64,
+            "Shards in the cluster";
+        gauge troupe_shards_led = led_by(Some(groups.local())),
+            "Shards that this node leads with a quorum";
+        gauge troupe_shards_leaderless = led_by(None),
+            "Shards for which this node knows no leader with a quorum";
+    }
 }
 
-fn of_repairs(groups: &Groups) -> [Row; 4] {
+fn repair_metrics(out: &mut Encoder<'_>, groups: &Groups) -> fmt::Result {
     let (repairs, problems) = (groups.repairs(), groups.problems());
     let errors = problems.iter().filter(|problem| !problem.is_warning);
-    [
-        (
-            "troupe_problems",
-            "gauge",
-            "Unresolved problems of this node; `troupe doctor` lists them",
-            errors.count() as u64,
-        ),
-        (
-            "troupe_replicas_damaged",
-            "gauge",
-            "Replicas of this node that are damaged or being rebuilt",
-            repairs.damaged,
-        ),
-        (
-            "troupe_replicas_rebuilt_total",
-            "counter",
-            "Replicas whose damaged state was discarded",
-            repairs.rebuilds,
-        ),
-        (
-            "troupe_log_reversions_total",
-            "counter",
-            "Replicas that had lost acknowledged log entries",
-            repairs.reversions,
-        ),
-    ]
+    metrics! { out;
+        gauge troupe_problems = errors.count() as u64,
+            "Unresolved problems of this node; `troupe doctor` lists them";
+        gauge troupe_replicas_damaged = repairs.damaged,
+            "Replicas of this node that are damaged or being rebuilt";
+        counter troupe_replicas_rebuilt_total = repairs.rebuilds,
+            "Replicas whose damaged state was discarded";
+        counter troupe_log_reversions_total = repairs.reversions,
+            "Replicas that had lost acknowledged log entries";
+    }
 }

@@ -1,85 +1,121 @@
-//! `GET /openapi.json`: the interface described for programs. Written by hand in `openapi.json`; a test compares
-//! its paths with those that are served.
+//! Generates the OpenAPI document from the route table and the types of `api`.
 
-use axum::http::header;
-use axum::response::IntoResponse;
+pub(super) mod describe;
 
-/// The document.
-const DOCUMENT: &str = include_str!("openapi.json");
+use api::Problem;
+use serde_json::{Map, Value, json};
 
-/// Gives the document.
-pub(super) async fn show() -> impl IntoResponse {
-    ([(header::CONTENT_TYPE, "application/json")], DOCUMENT)
+use crate::access::Need;
+use describe::{Description, Detail};
+
+/// The description of one route.
+pub(super) struct Operation {
+    /// The HTTP method in lower case.
+    pub(super) method: &'static str,
+    pub(super) path: &'static str,
+    pub(super) need: Need,
+    /// The `operationId`. Generated clients depend on it, so it must not change.
+    pub(super) id: &'static str,
+    pub(super) tag: &'static str,
+    pub(super) summary: &'static str,
+    /// Run only when the document is requested, so that they cost nothing at startup.
+    pub(super) details: Vec<Detail>,
 }
 
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
-
-    use serde_json::Value;
-
-    use super::super::{in_namespace, of_cluster};
-    use super::DOCUMENT;
-
-    fn document() -> Value {
-        serde_json::from_str(DOCUMENT).unwrap()
-    }
-
-    #[test]
-    fn every_path_is_described_and_no_other() {
-        let document = document();
-        let mut described = BTreeSet::new();
-        for (path, item) in document["paths"].as_object().unwrap() {
-            // Routes without a namespace have their own server URL.
-            let is_whole = item["servers"][0]["url"] == "/";
-            let methods = item.as_object().unwrap().keys();
-            for method in methods.filter(|key| *key != "servers" && *key != "parameters") {
-                described.insert((is_whole, method.clone(), path.clone()));
-            }
-        }
-        let own = |whole: bool, routes: Vec<(&'static str, &'static str)>| {
-            let routes = routes.into_iter();
-            routes.map(move |(method, path)| (whole, method.to_owned(), path.to_owned()))
-        };
-        let mut served: BTreeSet<_> = own(false, in_namespace(false).all).collect();
-        served.extend(own(true, of_cluster(false).all));
-        assert_eq!(described, served);
-    }
-
-    #[test]
-    fn every_reference_leads_somewhere_and_every_call_says_what_it_answers() {
-        let document = document();
-        let mut open = vec![&document];
-        while let Some(value) = open.pop() {
-            match value {
-                Value::Object(fields) => {
-                    if let Some(target) = fields.get("$ref").and_then(Value::as_str) {
-                        let place = target.strip_prefix('#').unwrap();
-                        assert!(document.pointer(place).is_some(), "{target}");
-                    }
-                    open.extend(fields.values());
-                }
-                Value::Array(items) => open.extend(items),
-                _ => {}
-            }
-        }
-        for (path, item) in document["paths"].as_object().unwrap() {
-            let in_path: BTreeSet<&str> = path
-                .split('/')
-                .filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'))
-                .collect();
-            let shared = item["parameters"].as_array();
-            let named = shared.into_iter().flatten().filter_map(|parameter| {
-                let target = parameter["$ref"].as_str()?.strip_prefix('#')?;
-                document.pointer(target)?["name"].as_str()
-            });
-            assert_eq!(named.collect::<BTreeSet<_>>(), in_path, "{path}");
-            for (method, call) in item.as_object().unwrap() {
-                if method != "servers" && method != "parameters" {
-                    assert!(call["summary"].is_string(), "{method} {path}");
-                    assert!(call["responses"].is_object(), "{method} {path}");
-                }
-            }
+/// Builds the document. Generators support only one base address, so the routes of a namespace are listed twice: for
+/// the default namespace and for a named one.
+pub(super) fn document(namespace: &[Operation], cluster: &[Operation]) -> Value {
+    let (mut paths, mut schemas, mut tags) = (json!({}), Map::new(), Vec::new());
+    for (prefix, suffix, operations) in [
+        ("/v1", "", namespace),
+        ("", "", cluster),
+        ("/v1/ns/{namespace}", "InNamespace", namespace),
+    ] {
+        for operation in operations {
+            let path = format!("{prefix}{}", operation.path);
+            paths[&path][operation.method] = operation.object(&path, suffix, &mut schemas);
+            tags.push(json!({ "name": operation.tag }));
         }
     }
+    tags.truncate(namespace.len() + cluster.len());
+    tags.dedup();
+    schemas.sort_keys();
+    let bearer = json!({
+        "type": "http",
+        "scheme": "bearer",
+        "description": "A token from `troupe secrets token`, or a JWT of a configured issuer. An unsecured node needs none.",
+    });
+    json!({
+        "openapi": "3.1.0",
+        "info": {
+            "title": "Troupe",
+            "version": env!("CARGO_PKG_VERSION"),
+            "description": "Every node serves every route. Routes without a namespace use the namespace `default`.",
+        },
+        "servers": [{ "url": "/" }],
+        "security": [{ "bearer": [] }],
+        "tags": tags,
+        "paths": paths,
+        "components": { "schemas": schemas, "securitySchemes": { "bearer": bearer } },
+    })
+}
+
+impl Operation {
+    fn object(&self, path: &str, suffix: &str, schemas: &mut Map<String, Value>) -> Value {
+        let names = path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'));
+        let object = json!({
+            "operationId": format!("{}{suffix}", self.id),
+            "tags": [self.tag],
+            "summary": self.summary,
+            "description": requirement(self.need),
+            "parameters": names.map(path_parameter).collect::<Vec<_>>(),
+            "responses": {},
+        });
+        let mut description = Description { object, schemas };
+        for detail in &self.details {
+            detail(&mut description);
+        }
+        let problem = description.reference::<Problem>();
+        let mut object = description.object;
+        object["responses"]["default"] = json!({
+            "description": "An error",
+            "content": { "application/problem+json": { "schema": problem } },
+        });
+        if self.need == Need::Nothing {
+            object["security"] = json!([]);
+        }
+        object
+    }
+}
+
+fn requirement(need: Need) -> &'static str {
+    match need {
+        Need::Nothing => "Requires no authentication.",
+        Need::Name => "Requires authentication, but no permission.",
+        Need::Status => "Requires the `status` permission.",
+        Need::Read => "Requires the `read` permission.",
+        Need::Send => "Requires the `send` permission.",
+        Need::Outcome => "Requires the `read` or `send` permission.",
+        Need::Operate => "Requires the `operate` permission.",
+        Need::Deploy => "Requires the `deploy` permission.",
+        Need::Admin => "Requires the `admin` permission.",
+    }
+}
+
+fn path_parameter(name: &str) -> Value {
+    let (kind, description) = match name {
+        "namespace" => ("string", Some("The namespace.")),
+        "name" => ("string", Some("The name of the worker.")),
+        "key" => ("string", Some("The key of the instance.")),
+        "id" => ("string", Some("The id of the message.")),
+        "call" => ("string", Some("The `id` of one of the instance's `calls`.")),
+        "query" => ("string", Some("A name in the worker's `query` option.")),
+        "answer" => ("string", Some("The last segment of the webhook address.")),
+        "when" => ("string", Some("A step (`41` or `-3`), `@` and a time in milliseconds, or a message id.")),
+        "node" => ("string", Some("The name or id of the node.")),
+        "shard" => ("integer", Some("The number of the shard.")),
+        "number" => ("integer", Some("The number of the dead letter in its shard.")),
+        _ => ("string", None),
+    };
+    json!({ "name": name, "in": "path", "required": true, "description": description, "schema": { "type": kind } })
 }

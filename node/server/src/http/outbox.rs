@@ -24,11 +24,13 @@ use crate::door::{Consistency, DoorError};
 const PAGE_MAX: usize = 1000;
 
 /// `?limit=&after=`
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(super) struct OutboxParameters {
+    /// The maximum number of items on the page (default 100).
     #[serde(default = "page_default")]
     limit: usize,
+    /// The `id` of the last message already received.
     after: Option<String>,
 }
 

@@ -7,7 +7,7 @@ use api::{
 use axum::Json;
 use axum::extract::State;
 use axum::http::header;
-use axum::response::IntoResponse;
+use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use transport::{Address, IdError, Namespace};
 
@@ -21,13 +21,18 @@ use crate::door::{self, DoorError, Group, Lens, Moment, Stretch, Wanted};
 const PAGE_MAX: usize = 1000;
 
 /// `?at=&from=&to=&show=&limit=`
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(super) struct PastParameters {
+    /// One point in history: a step (`41`), a step counted from the last (`-3`), a time (`@` and milliseconds since 1970), or a message id.
     at: Option<String>,
+    /// The first point of a range, in the same forms.
     from: Option<String>,
+    /// The last point of a range, in the same forms.
     to: Option<String>,
+    /// An expression to evaluate on each state, such as `s => s.balance`.
     show: Option<String>,
+    /// The maximum number of items on the page (default 100).
     #[serde(default = "page_default")]
     limit: usize,
 }
@@ -126,7 +131,7 @@ pub(super) async fn record(
     caller: Caller,
     place: Place,
     body: Body,
-) -> Result<impl IntoResponse, DoorError> {
+) -> Result<Response, DoorError> {
     let request: RecordRequest = body.json()?;
     let namespace = Namespace::new(place.namespace())?;
     let mut instances = named(&namespace, &request.instances)?;
@@ -140,7 +145,7 @@ pub(super) async fn record_instance(
     caller: Caller,
     place: Place,
     body: Body,
-) -> Result<impl IntoResponse, DoorError> {
+) -> Result<Response, DoorError> {
     let request: RecordRequest = body.json()?;
     if request.story.is_some() || !request.instances.is_empty() {
         let what = "this route records a single instance; use POST /v1/recordings for `instances` or `story`";
@@ -155,7 +160,7 @@ async fn recorded(
     caller: &Caller,
     instances: Vec<Address>,
     request: &RecordRequest,
-) -> Result<impl IntoResponse + use<>, DoorError> {
+) -> Result<Response, DoorError> {
     let moment = |text: &Option<String>| text.as_deref().map(str::parse).transpose();
     let story = request.story.as_deref().map(str::parse).transpose();
     let wanted = Wanted {
@@ -172,7 +177,7 @@ async fn recorded(
     let may_read = |owner: &Address| caller.may_read(owner);
     let recording = context.door()?.recording(wanted, &may_read).await?;
     let text = sandbox::recording::write(&recording);
-    Ok(([(header::CONTENT_TYPE, "application/json")], text))
+    Ok(([(header::CONTENT_TYPE, "application/json")], text).into_response())
 }
 
 async fn page(

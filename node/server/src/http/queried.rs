@@ -15,12 +15,15 @@ use super::{Context, views};
 use crate::door::DoorError;
 
 /// `?args=[…]&consistency=`
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(super) struct QueriedParameters {
+    /// The query's arguments as a JSON array.
     #[serde(default)]
     args: Option<String>,
+    /// How current the result must be (default `linearisable`).
     #[serde(default)]
+    #[param(inline)]
     consistency: ConsistencyName,
 }
 

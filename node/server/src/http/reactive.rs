@@ -37,11 +37,13 @@ const HOLD_EVERY: Duration = Duration::from_secs(20);
 const EVENTS_MAX: usize = 100;
 
 /// `?args=[…]&wait=MS`
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ReactiveParameters {
+    /// The function's arguments as a JSON array.
     #[serde(default)]
     args: Option<String>,
+    /// How long to wait for the first result, in milliseconds.
     #[serde(default)]
     wait: Option<u64>,
 }

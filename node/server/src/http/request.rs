@@ -228,16 +228,17 @@ pub(super) fn message(text: &str, context: &Context) -> Result<vm::Data, DoorErr
 }
 
 /// `?wait=`
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(super) struct WaitParameter {
-    /// The event to wait for.
+    /// The event to wait for before responding (default `commit`). After 60 seconds the response is 202.
     #[serde(default)]
+    #[param(inline)]
     pub wait: WaitName,
 }
 
 /// The values of `?wait=`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, utoipa::ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum WaitName {
     /// The request is committed.

@@ -1,84 +1,305 @@
-//! A router builder that requires a permission for every route.
+//! The route table, from which both the router and the OpenAPI document are built.
+//!
+//! A route cannot be added without its permission and its description. Query parameters and the response type come from
+//! the handler's signature; the brackets add the details that a signature does not show.
 
-use axum::Router;
+use std::sync::LazyLock;
+use std::time::Instant;
+
+use api::{
+    BackfillRequest, DeadLetterFilter, DeployRequest, FailCallRequest, ForkRequest, HistoryPage, JsonText, MessageView,
+    MigrateRequest, MomentRequest, OutboxPage, QueryRequest, QuotaLimits, ReactiveEvent, ReactiveView, RebalanceRequest,
+    RecordRequest, RecoverRequest, SemanticsRequest, StartRequest, TransferRequest,
+};
 use axum::extract::Request;
-use axum::handler::Handler;
-use axum::middleware::{Next, from_fn};
-use axum::routing::{MethodRouter, delete, get, post};
+use axum::http::header;
+use axum::middleware::{Next, from_fn, from_fn_with_state};
+use axum::response::{IntoResponse, Response};
+use axum::routing::MethodRouter;
+use axum::{Extension, Router};
 
-use super::{Context, gate};
+use super::openapi::describe::{
+    Recording, also, binary, body, component, idempotent, message, optional_body, returns, signature, status, streams,
+    text, traced,
+};
+use super::openapi::{self, Operation};
+use super::{
+    Context, answers, backup, browsers, calls, cluster, dead_letters, forks, gate, health, history, instances, lists,
+    messages, metrics, outbox, past, problems, programs, queried, queries, quotas, reactive, recovery, schedules,
+    services, steps, stories, workers,
+};
 use crate::access::Need;
 
-/// A set of routes.
-pub(super) struct Routes {
-    router: Router<Context>,
-    /// Whether the node has access rules. If not, the authorization layer is omitted.
-    has_rules: bool,
-    #[cfg(test)]
-    pub(super) all: Vec<(&'static str, &'static str)>,
+type Route = (Operation, MethodRouter<Context>);
+
+macro_rules! routes {
+    ($($tag:literal {
+        $($method:ident $path:literal $need:ident => $handler:path, $id:ident $summary:literal $([$($more:expr),*])?;)*
+    })*) => {
+        vec![$($((
+            Operation {
+                method: stringify!($method),
+                path: $path,
+                need: Need::$need,
+                id: stringify!($id),
+                tag: $tag,
+                summary: $summary,
+                details: vec![signature(&$handler), $($($more),*)?],
+            },
+            axum::routing::$method($handler),
+        ),)*)*]
+    };
 }
 
-impl Routes {
-    pub(super) fn new(has_rules: bool) -> Routes {
-        Routes {
-            router: Router::new(),
-            has_rules,
-            #[cfg(test)]
-            all: Vec::new(),
+/// Returns the routes that exist in each namespace, relative to `/v1` and `/v1/ns/{namespace}`.
+fn namespace_routes() -> impl Iterator<Item = Route> {
+    let routes = instance_routes().into_iter().chain(inspection_routes());
+    routes.chain(worker_routes())
+}
+
+fn instance_routes() -> Vec<Route> {
+    routes! {
+        "Messages" {
+            post "/workers/{name}/messages" Send => messages::send_to_name,
+                sendMessage "Sends a message to a worker, whose `key` option selects the instance." [message];
+            post "/workers/{name}/instances/{key}/messages" Send => messages::send_to_instance,
+                sendMessageToInstance "Sends a message to an instance." [message];
+            get "/messages/{id}" Outcome => stories::message,
+                getMessage "Returns the status and outcome of a message." [returns::<MessageView>];
+            get "/messages/{id}/trace" Read => stories::trace,
+                getMessageTrace "Lists all messages that the same request caused.";
+            get "/workers/{name}/instances/{key}/outbox" Read => outbox::page_or_stream,
+                getOutbox "Returns the output of an instance, as a page or a stream." [returns::<OutboxPage>, streams];
+        }
+        "Instances" {
+            post "/workers/{name}/instances" Send => instances::start,
+                startInstance "Starts a run. Fails with 409 if the instance is running."
+                [optional_body::<StartRequest>, idempotent, also::<202>];
+            get "/workers/{name}/instances" Read => lists::list_of_name,
+                listWorkerInstances "Lists the instances of a worker.";
+            get "/instances" Read => lists::list,
+                listInstances "Lists the instances of all workers.";
+            get "/instances/counts" Read => lists::count,
+                countInstances "Counts instances by worker and status.";
+            get "/workers/{name}/instances/{key}" Read => instances::get,
+                getInstance "Returns the status, state and result of an instance.";
+            delete "/workers/{name}/instances/{key}" Operate => instances::kill,
+                killInstance "Kills or cancels an instance." [idempotent, also::<202>];
+            post "/workers/{name}/instances/{key}/pause" Operate => instances::pause,
+                pauseInstance "Pauses an instance; its messages queue." [traced];
+            post "/workers/{name}/instances/{key}/resume" Operate => instances::resume,
+                resumeInstance "Resumes a paused instance." [traced];
+            post "/workers/{name}/instances/{key}/restart" Operate => instances::restart,
+                restartInstance "Starts a new run in the deployed script, with the last run's state and mailbox."
+                [idempotent];
+            post "/workers/{name}/instances/{key}/calls/{call}/retry" Operate => calls::retry,
+                retryCall "Retries an open service call now, with the same idempotency key." [traced];
+            post "/workers/{name}/instances/{key}/calls/{call}/answer" Operate => calls::answer,
+                answerCall "Completes an open service call with the given reply." [body::<JsonText>, traced];
+            post "/workers/{name}/instances/{key}/calls/{call}/fail" Operate => calls::fail,
+                failCall "Fails an open service call with a final error." [body::<FailCallRequest>, traced];
         }
     }
+}
 
-    /// Adds a `GET` route.
-    pub(super) fn get<T: 'static>(
-        self,
-        path: &'static str,
-        need: Need,
-        by: impl Handler<T, Context>,
-    ) -> Routes {
-        self.with("get", path, need, get(by))
-    }
-
-    /// Adds a `POST` route.
-    pub(super) fn post<T: 'static>(
-        self,
-        path: &'static str,
-        need: Need,
-        by: impl Handler<T, Context>,
-    ) -> Routes {
-        self.with("post", path, need, post(by))
-    }
-
-    /// Adds a `DELETE` route.
-    pub(super) fn delete<T: 'static>(
-        self,
-        path: &'static str,
-        need: Need,
-        by: impl Handler<T, Context>,
-    ) -> Routes {
-        self.with("delete", path, need, delete(by))
-    }
-
-    /// Returns the finished router.
-    pub(super) fn router(self) -> Router<Context> {
-        self.router
-    }
-
-    #[cfg_attr(not(test), expect(unused_variables, reason = "only tests list them"))]
-    fn with(
-        mut self,
-        method: &'static str,
-        path: &'static str,
-        need: Need,
-        by: MethodRouter<Context>,
-    ) -> Routes {
-        let check = from_fn(move |request: Request, next: Next| gate::check(need, request, next));
-        let by = match self.has_rules {
-            true => by.layer(check),
-            false => by,
-        };
-        self.router = self.router.route(path, by);
-        #[cfg(test)]
-        self.all.push((method, path));
-        self
+fn inspection_routes() -> Vec<Route> {
+    routes! {
+        "Queries" {
+            get "/workers/{name}/{key}/query/{query}" Read => queried::ask,
+                queryInstance "Runs one of the worker's queries on the state of an instance.";
+            post "/workers/{name}/query" Read => queries::find,
+                searchInstances "Filters, counts or ranks instances by an expression on their state."
+                [body::<QueryRequest>];
+            get "/reactive/{name}" Read => reactive::read,
+                getReactiveValue "Returns the value of a reactive function, once or as a stream."
+                [returns::<ReactiveView>, streams, component::<ReactiveEvent>];
+        }
+        "History" {
+            get "/workers/{name}/instances/{key}/history" Read => history::page_or_stream,
+                getHistory "Returns the history of an instance, as a page or a stream."
+                [returns::<HistoryPage>, streams];
+            get "/workers/{name}/instances/{key}/states" Read => past::show,
+                getPastStates "Returns past states of an instance.";
+            post "/workers/{name}/instances/{key}/states" Read => past::show_with,
+                replayWithScripts "Replays the history of an instance with the given scripts." [body::<DeployRequest>];
+            get "/workers/{name}/instances/{key}/verification" Read => past::verify,
+                verifyHistory "Replays the history of an instance and compares the results.";
+            get "/workers/{name}/instances/{key}/steps/{when}" Read => steps::show,
+                getStep "Returns the commands, state changes and messages of one step.";
+            get "/workers/{name}/instances/{key}/search" Read => steps::search,
+                searchSteps "Finds a step by an expression on the state.";
+            post "/workers/{name}/instances/{key}/fork" Read => forks::make,
+                forkInstance "Simulates an instance from a past step with other inputs. Changes nothing."
+                [body::<ForkRequest>];
+            post "/workers/{name}/instances/{key}/recording" Read => past::record_instance,
+                recordInstance "Records the inputs of an instance and its children, for a test."
+                [body::<RecordRequest>, returns::<Recording>];
+            post "/recordings" Read => past::record,
+                createRecording "Records the inputs of several instances or of a story, for a test."
+                [body::<RecordRequest>, returns::<Recording>];
+            post "/moments" Read => past::moment,
+                getStatesAt "Returns the states of several instances at one point in time." [body::<MomentRequest>];
+        }
     }
 }
+
+fn worker_routes() -> Vec<Route> {
+    routes! {
+        "Workers" {
+            get "/programs" Read => programs::list,
+                listWorkers "Lists the deployed workers.";
+            post "/programs" Deploy => programs::deploy,
+                deploy "Compiles and deploys scripts, either all or none." [body::<DeployRequest>];
+            get "/programs/{name}" Read => programs::show,
+                getWorker "Returns a deployed worker.";
+            delete "/programs/{name}" Deploy => programs::undeploy,
+                undeploy "Undeploys a worker. Running instances continue.";
+            post "/programs/{name}/rollback" Deploy => programs::rollback,
+                rollback "Restores the previous program of a worker, and migrates its instances back."
+                [body::<MigrateRequest>];
+            post "/workers/{name}/pause" Operate => workers::pause,
+                pauseWorker "Pauses all instances of a worker, and holds its queued work.";
+            post "/workers/{name}/resume" Operate => workers::resume,
+                resumeWorker "Resumes all instances of a worker.";
+            post "/workers/{name}/cancel" Operate => workers::cancel,
+                cancelWorker "Cancels all instances of a worker, and discards its queued work.";
+            post "/workers/{name}/kill" Operate => workers::kill,
+                killWorker "Kills all instances of a worker, and discards its queued work.";
+            get "/services" Read => services::list,
+                listServices "Lists the services that scripts use, and whether each is available.";
+            get "/quota" Read => quotas::show,
+                getQuota "Returns the quota and usage of the namespace.";
+            post "/quota" Admin => quotas::set,
+                setQuota "Replaces the quota of the namespace." [body::<QuotaLimits>];
+            delete "/quota" Admin => quotas::clear,
+                clearQuota "Removes the quota of the namespace.";
+        }
+        "Schedules" {
+            get "/schedules" Read => schedules::list,
+                listSchedules "Lists the schedules.";
+            post "/schedules/{name}/pause" Operate => schedules::pause,
+                pauseSchedule "Stops a schedule from starting runs.";
+            post "/schedules/{name}/resume" Operate => schedules::resume,
+                resumeSchedule "Resumes a schedule from its next time.";
+            post "/schedules/{name}/trigger" Operate => schedules::trigger,
+                triggerSchedule "Starts a scheduled run now.";
+            post "/schedules/{name}/backfill" Operate => schedules::backfill,
+                backfillSchedule "Starts runs for past times that have none." [body::<BackfillRequest>];
+        }
+        "Dead letters" {
+            get "/dead-letters" Read => dead_letters::list,
+                listDeadLetters "Lists the messages that could not be processed.";
+            post "/dead-letters/retry" Operate => dead_letters::retry_all,
+                retryDeadLetters "Retries all matching dead letters." [body::<DeadLetterFilter>];
+            post "/dead-letters/discard" Operate => dead_letters::discard_all,
+                discardDeadLetters "Discards all matching dead letters." [body::<DeadLetterFilter>];
+            post "/dead-letters/{shard}/{number}/retry" Operate => dead_letters::retry,
+                retryDeadLetter "Retries a dead letter." [traced, status::<202>];
+            delete "/dead-letters/{shard}/{number}" Operate => dead_letters::discard,
+                discardDeadLetter "Discards a dead letter." [traced];
+        }
+    }
+}
+
+fn cluster_routes() -> Vec<Route> {
+    routes! {
+        "Cluster" {
+            get "/v1/cluster" Status => cluster::show,
+                getCluster "Returns the nodes and shards, as seen by the responding node.";
+            get "/v1/cluster/backlog" Status => workers::backlog,
+                listBacklogs "Lists the workers that have a backlog or are paused.";
+            post "/v1/cluster/backup" Admin => backup::make,
+                createBackup "Streams a consistent backup of the running cluster." [binary];
+            delete "/v1/cluster/backup" Admin => backup::release,
+                releaseBackup "Releases the resources of a backup, which otherwise expire after five minutes.";
+            post "/v1/cluster/rebalance" Admin => cluster::rebalance,
+                rebalance "Spreads leaders and replicas evenly, by count and load."
+                [optional_body::<RebalanceRequest>];
+            post "/v1/cluster/semantics" Admin => cluster::raise_semantics,
+                raiseSemantics "Raises the semantics version, once all nodes support it." [body::<SemanticsRequest>];
+            post "/v1/cluster/shards/{shard}/transfer" Admin => cluster::transfer,
+                transferLeadership "Transfers the leadership of a shard to another replica." [body::<TransferRequest>];
+            post "/v1/cluster/shards/{shard}/recover" Admin => recovery::recover_shard,
+                recoverShard "Recovers a shard that lost its quorum, from one replica." [body::<RecoverRequest>];
+            post "/v1/cluster/system/recover" Admin => recovery::recover_system,
+                recoverSystemGroup "Recovers the system group from the responding node." [body::<RecoverRequest>];
+            delete "/v1/cluster/nodes/{node}" Admin => cluster::remove,
+                removeNode "Removes a node that is permanently gone.";
+            post "/v1/cluster/nodes/{node}/drain" Admin => cluster::drain,
+                drainNode "Moves all leaders and replicas off a node.";
+            post "/v1/cluster/nodes/{node}/undrain" Admin => cluster::undrain,
+                undrainNode "Allows a drained node to hold replicas again.";
+        }
+        "Node" {
+            get "/healthz" Nothing => health::live,
+                getHealth "Succeeds while the process is running.";
+            get "/readyz" Nothing => health::ready,
+                getReadiness "Reports whether the node can serve requests." [also::<503>];
+            get "/metrics" Status => metrics::show,
+                getMetrics "Returns the node's metrics in the Prometheus text format." [text];
+            get "/openapi.json" Nothing => document,
+                getOpenApi "Returns the OpenAPI document." [returns::<serde_json::Value>];
+            get "/v1/whoami" Name => gate::who,
+                whoAmI "Returns the client's name and permissions.";
+            post "/v1/answers/{answer}" Nothing => answers::post,
+                completeWebhook "Completes a call that waits for a webhook. The address itself authorizes it."
+                [body::<JsonText>];
+        }
+    }
+}
+
+/// Builds the router of the HTTP API.
+pub(super) fn router(context: Context) -> Router {
+    let keep_out = from_fn_with_state(context.hosts.clone(), browsers::keep_out);
+    let access = context.access.clone();
+    let namespace = mount(&context, "/v1", namespace_routes());
+    let routes = mount(&context, "", cluster_routes())
+        .nest("/v1", namespace.clone())
+        .nest("/v1/ns/{namespace}", namespace)
+        .fallback(problems::not_found)
+        .method_not_allowed_fallback(problems::method_not_allowed)
+        .with_state(context);
+    match access {
+        Some(access) => routes.layer(Extension(access)).layer(keep_out),
+        None => routes.layer(keep_out),
+    }
+}
+
+/// Wraps each route in its permission check and its latency metric.
+fn mount(context: &Context, prefix: &'static str, routes: impl IntoIterator<Item = Route>) -> Router<Context> {
+    let mut router = Router::new();
+    for (Operation { method, path, need, .. }, handler) in routes {
+        let latency = context.request_latencies.route(method, prefix, path);
+        let handler = match context.access {
+            Some(_) => handler.layer(from_fn(move |request, next| gate::check(need, request, next))),
+            None => handler,
+        };
+        let measure = move |request: Request, next: Next| {
+            let latency = latency.clone();
+            async move {
+                let start = Instant::now();
+                let response = next.run(request).await;
+                latency.observe(start.elapsed());
+                response
+            }
+        };
+        router = router.route(path, handler.layer(from_fn(measure)));
+    }
+    router
+}
+
+fn operations(routes: impl IntoIterator<Item = Route>) -> Vec<Operation> {
+    routes.into_iter().map(|(operation, _)| operation).collect()
+}
+
+fn specification() -> serde_json::Value {
+    openapi::document(&operations(namespace_routes()), &operations(cluster_routes()))
+}
+
+async fn document() -> Response {
+    static DOCUMENT: LazyLock<String> = LazyLock::new(|| format!("{:#}", specification()));
+    ([(header::CONTENT_TYPE, "application/json")], DOCUMENT.as_str()).into_response()
+}
+
+#[cfg(test)]
+mod tests;

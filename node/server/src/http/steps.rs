@@ -36,12 +36,17 @@ pub(super) async fn show(
 }
 
 /// `?find=&show=&from=&to=`
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(super) struct SearchParameters {
+    /// The step to search for.
+    #[param(inline)]
     find: Find,
+    /// The expression to evaluate on each state.
     show: String,
+    /// The first point in history to search.
     from: Option<String>,
+    /// The last point in history to search.
     to: Option<String>,
 }
 

@@ -14,8 +14,9 @@ use crate::door::{DoorError, WorkerAction};
 type Answer = Result<Json<WorkerActionView>, DoorError>;
 
 /// The query string of a cancel.
-#[derive(Deserialize)]
+#[derive(Deserialize, utoipa::IntoParams)]
 pub(super) struct CancelParameters {
+    /// The time that each run has for its undos, in milliseconds.
     within_ms: Option<u64>,
 }
 

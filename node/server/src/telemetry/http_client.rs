@@ -10,7 +10,7 @@ pub(super) struct BlockingClient(ureq::Agent);
 
 impl BlockingClient {
     pub(super) fn new(timeout: Duration) -> BlockingClient {
-        BlockingClient(crate::certificates::https_agent(timeout))
+        BlockingClient(crate::https_client::https_agent(timeout))
     }
 }
 

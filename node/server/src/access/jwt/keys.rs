@@ -14,7 +14,7 @@ use serde::Deserialize;
 
 use super::Issuer;
 use crate::access::text_file;
-use crate::certificates::https_agent;
+use crate::https_client::https_agent;
 
 /// The time between fetches for unknown keys, and after a failed fetch.
 const RETRY_AFTER: Duration = Duration::from_secs(30);

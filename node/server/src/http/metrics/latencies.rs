@@ -1,0 +1,64 @@
+//! The latency histograms of HTTP requests, and the encoding of all histograms.
+
+use std::fmt;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use cluster_raft::latencies::{HistogramFamily, Latencies, histogram};
+use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
+use prometheus_client::metrics::histogram::Histogram;
+
+/// The latencies of HTTP requests, by method and route.
+#[derive(Clone)]
+pub struct RequestLatencies(HistogramFamily);
+
+/// The histogram of one route. It is created by the first request, so that unused routes add no time series.
+pub(in crate::http) struct RouteLatency {
+    family: HistogramFamily,
+    labels: [(&'static str, String); 2],
+    histogram: OnceLock<Histogram>,
+}
+
+impl Default for RequestLatencies {
+    fn default() -> RequestLatencies {
+        RequestLatencies(HistogramFamily::new_with_constructor(histogram))
+    }
+}
+
+impl RequestLatencies {
+    pub(in crate::http) fn route(&self, method: &str, prefix: &str, path: &str) -> Arc<RouteLatency> {
+        Arc::new(RouteLatency {
+            family: self.0.clone(),
+            labels: [("method", method.to_uppercase()), ("route", format!("{prefix}{path}"))],
+            histogram: OnceLock::new(),
+        })
+    }
+
+    pub(super) fn encode(&self, out: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        let help = "Time from the head of an HTTP request to the head of its response";
+        metric(out, "troupe_http_request_duration_seconds", help, &self.0)
+    }
+}
+
+impl RouteLatency {
+    pub(in crate::http) fn observe(&self, elapsed: Duration) {
+        let create = || self.family.get_or_create_owned(&self.labels);
+        self.histogram.get_or_init(create).observe(elapsed.as_secs_f64());
+    }
+}
+
+/// Encodes the histograms of the raft groups.
+pub(super) fn encode(out: &mut DescriptorEncoder<'_>, latencies: &Latencies) -> fmt::Result {
+    let help = "Time from proposing a log entry until it is committed and applied";
+    metric(out, "troupe_commit_duration_seconds", help, &latencies.commits)?;
+    let help = "Time to flush the log to disk";
+    metric(out, "troupe_log_flush_duration_seconds", help, &latencies.flushes)?;
+    let help = "Share of a turn in the time to apply its log entry";
+    metric(out, "troupe_turn_duration_seconds", help, &latencies.turns)?;
+    let help = "Duration of one attempt of a service request";
+    metric(out, "troupe_service_call_duration_seconds", help, &latencies.service_calls)
+}
+
+fn metric(out: &mut DescriptorEncoder<'_>, name: &str, help: &str, metric: &dyn EncodeMetric) -> fmt::Result {
+    metric.encode(out.encode_descriptor(name, help, None, metric.metric_type())?)
+}
