@@ -1,7 +1,7 @@
-//! Measures the raft log on a real folder against one bare flushed write at a time on the same
-//! disk: appends a second, flushes, and the time from request to completion. It comes before
-//! nothing and after `Log::start`. Run it with `cargo run --release -p troupe-cluster-raft --example
-//! log_bench [FOLDER]`; without a folder it works under the current one and cleans up.
+//! Compares the raft log with plain flushed writes on the same disk: appends per second, flushes and latency.
+//!
+//! Run it with `cargo run --release -p troupe-cluster-raft --example log_bench [DIRECTORY]`. It uses a temporary
+//! directory below `DIRECTORY`, or below the current one.
 #![allow(clippy::unwrap_used)]
 
 use std::os::unix::fs::FileExt;
@@ -19,7 +19,7 @@ const ENTRY_BYTES: usize = 200;
 const ROUNDS: usize = 3;
 const ROUND_SECONDS: u64 = 2;
 
-/// What one round of one case measured.
+/// The results of one round.
 #[derive(Clone, Copy)]
 struct Measured {
     entries_per_second: f64,
@@ -62,7 +62,7 @@ fn report(name: &str, run: impl Fn() -> Measured) {
     );
 }
 
-/// One write and one flush after the other, into a file that has been filled with zeros.
+/// Measures sequential writes to a zero-filled file, each followed by a flush.
 fn raw(folder: &Path) -> Measured {
     let path = folder.join("raw");
     let file = std::fs::File::create(&path).unwrap();
@@ -85,7 +85,7 @@ fn raw(folder: &Path) -> Measured {
     measured(began.elapsed(), count, count, times)
 }
 
-/// Each group has one append of so many entries outstanding, over and over.
+/// Measures the log while each group keeps one append of `entries` entries in flight.
 fn log(folder: &Path, groups: u64, entries: usize) -> Measured {
     let folder = tempfile::tempdir_in(folder).unwrap();
     let disk = Arc::new(FileDisk::open(folder.path()).unwrap());
@@ -128,7 +128,7 @@ fn submit(log: &Log, group: u64, first: u64, entries: Vec<Bytes>, tell: &Sender<
     let started = Instant::now();
     let done = Box::new(move |outcome: Result<(), _>| {
         outcome.unwrap();
-        // Nobody listens any more once the round is over.
+        // The receiver is dropped when the round ends.
         let _ = tell.send((group, started));
     });
     log.append(GroupId(group), first, entries, done).unwrap();

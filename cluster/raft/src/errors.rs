@@ -1,6 +1,4 @@
-//! Why something was not done: by a group, by a machine, for whoever proposed. Every room above the log reports with
-//! these. Guarantees: `ProposeError` says whether a proposal certainly had no effect. Left to others: errors that only
-//! one room knows, which stand there.
+//! The errors of groups, state machines and proposals that several modules share.
 
 use std::time::Duration;
 
@@ -8,17 +6,17 @@ use cluster::store::{GroupId, StoreError};
 
 use crate::types::{Divergence, NodeId};
 
-/// Why something was not done by a group.
+/// An error from an operation on a raft group.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum GroupError {
-    /// Another node leads, or none.
-    #[error("E-not-leader: this node does not lead group {group}")]
+    /// This node is not the leader.
+    #[error("E-not-leader: this node is not the leader of group {group}")]
     NotLeader {
         /// The group.
         group: GroupId,
-        /// The node that leads, where it is known.
+        /// The current leader, if known.
         leader: Option<NodeId>,
-        /// Whether what was asked certainly had no effect.
+        /// Whether the operation certainly had no effect.
         unsent: bool,
     },
     /// The group has stopped on this node.
@@ -26,111 +24,112 @@ pub enum GroupError {
     Stopped {
         /// The group.
         group: GroupId,
-        /// What openraft says.
+        /// The cause.
         reason: String,
     },
-    /// openraft refuses, for example a second change of members at a time.
-    #[error("E-group-refused: group {group} refuses: {reason}")]
+    /// The operation was rejected, for example because another membership change is in progress.
+    #[error("E-group-refused: group {group} rejected the operation: {reason}")]
     Refused {
         /// The group.
         group: GroupId,
-        /// What openraft says.
+        /// The cause.
         reason: String,
     },
-    /// Not done in time; whether it will be is not known.
-    #[error("E-group-deadline: group {group} did not answer within {} ms", after.as_millis())]
+    /// The operation timed out and may still take effect.
+    #[error("E-group-deadline: group {group} did not respond within {} ms", after.as_millis())]
     Deadline {
         /// The group.
         group: GroupId,
-        /// How long it was waited for.
+        /// The timeout.
         after: Duration,
     },
 }
 
-/// Why a machine cannot go on. Its group stops on this node.
+/// A fatal state machine error, which stops the group on this node.
 #[derive(Debug, thiserror::Error)]
 pub enum MachineError {
     /// The store failed.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// This replica's state is not the majority's.
+    /// This replica's state differs from the majority's.
     #[error(
-        "E-diverged: this replica's state of shard {} at log index {} has the hash {}, the majority's is {}",
+        "E-diverged: this replica of shard {} has diverged at log index {}: its state hash is {}, the majority's \
+         is {}",
         .0.shard, .0.index(), .0.own, .0.majority
     )]
     Diverged(Box<Divergence>),
-    /// The entry was not understood, or the machine is broken.
+    /// An entry cannot be decoded, or the state machine failed.
     #[error("{0}")]
     Broken(String),
 }
 
-/// Why a proposal brought no outcome.
+/// An error from proposing commands.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, serde::Serialize, serde::Deserialize)]
 pub enum ProposeError {
-    /// Another node leads, or none.
-    #[error("E-not-leader: this node does not lead {group}")]
+    /// This node is not the leader.
+    #[error("E-not-leader: this node is not the leader of {group}")]
     NotLeader {
-        /// Which group, for people.
+        /// The group's display name.
         group: String,
-        /// The node that leads, where it is known.
+        /// The current leader, if known.
         hint: Option<NodeId>,
     },
-    /// Too many proposals wait; try again later.
-    #[error("E-overloaded: too many proposals wait for {group}; try again in {retry_after_ms} ms")]
+    /// The proposal queue is full.
+    #[error("E-overloaded: the proposal queue of {group} is full; try again in {retry_after_ms} ms")]
     Overloaded {
-        /// Which group, for people.
+        /// The group's display name.
         group: String,
-        /// When it is worth trying again.
+        /// The suggested delay before a retry.
         retry_after_ms: u64,
     },
     /// One command is too large for an entry.
-    #[error("E-too-large: a command of {bytes} bytes does not fit an entry of {bytes_max} bytes")]
+    #[error("E-too-large: a command of {bytes} bytes exceeds the entry limit of {bytes_max} bytes")]
     TooLarge {
-        /// Its size.
+        /// The command's size.
         bytes: usize,
-        /// What fits.
+        /// The limit.
         bytes_max: usize,
     },
     /// The disk of the leader is full; nothing was written.
     #[error("{reason}")]
     Full {
-        /// What is free and what is needed.
+        /// A message with the free and the required space.
         reason: String,
     },
-    /// It may be committed or not; a repeated proposal must be one that is known by its sequence.
-    #[error("E-outcome-unknown: {reason}; whether it took effect is not known here")]
+    /// The proposal may or may not be committed. Retry it only if its sequence number lets the shard deduplicate it.
+    #[error("E-outcome-unknown: {reason}; the operation may or may not have taken effect")]
     Unknown {
-        /// What happened.
+        /// The cause.
         reason: String,
     },
-    /// The group does not run here, or cannot go on.
+    /// The group is not running on this node, or has failed.
     #[error("E-unavailable: {reason}")]
     Unavailable {
-        /// What went wrong.
+        /// The cause.
         reason: String,
     },
-    /// The shard has stopped, because its replicas have no majority for one state.
+    /// The shard has halted because no majority of its replicas agrees on a state.
     #[error("E-disagreement: {reason}")]
     Halted {
-        /// Which shard, and what to look at.
+        /// A message that names the shard and the next step.
         reason: String,
     },
-    /// The disk of the leader's state is too far behind for clients' work.
+    /// The leader has too much unflushed state to accept client requests.
     #[error(
-        "E-disk-behind: {bytes} bytes of state wait for the disk of the node that leads {group}; try again in {retry_after_ms} ms"
+        "E-disk-behind: the leader of {group} has {bytes} unflushed bytes; try again in {retry_after_ms} ms"
     )]
     Behind {
-        /// Which group, for people.
+        /// The group's display name.
         group: String,
-        /// How far it is behind.
+        /// The amount of unflushed state.
         bytes: u64,
-        /// When it is worth trying again.
+        /// The suggested delay before a retry.
         retry_after_ms: u64,
     },
 }
 
 impl ProposeError {
-    /// Whether the proposal certainly had no effect.
+    /// Returns whether the proposal certainly had no effect.
     #[must_use]
     pub const fn is_unsent(&self) -> bool {
         matches!(
@@ -144,7 +143,7 @@ impl ProposeError {
     }
 }
 
-/// What a group's error means to whoever proposed.
+/// Converts a group error into the error for the proposer.
 #[must_use]
 pub fn propose_error(group: GroupId, error: GroupError) -> ProposeError {
     match error {
@@ -161,7 +160,7 @@ pub fn propose_error(group: GroupId, error: GroupError) -> ProposeError {
     }
 }
 
-/// A group's name for people.
+/// Returns a group's display name.
 #[must_use]
 pub fn group_name(group: GroupId) -> String {
     match group.0 {
@@ -170,10 +169,10 @@ pub fn group_name(group: GroupId) -> String {
     }
 }
 
-/// What is said where two processes have one id.
+/// Returns the error message for two processes with the same node id.
 pub(crate) fn twice(node: NodeId, other: &str) -> String {
     format!(
-        "E-node-twice: another process runs as node {node:016x} ({other}); a data folder must not be copied: stop one of \
-         the two, and start it with an empty data folder to have it join as a new node"
+        "E-node-twice: another process is running as node {node:016x} ({other}), probably from a copied data \
+         directory; stop one of the two, and restart it with an empty data directory to join as a new node"
     )
 }

@@ -1,9 +1,8 @@
-//! Why a node cannot go on, once that is so. What watches the node's health sets it; the process waits for it, and ends.
-//! Guarantees: the first reason is kept, and told to whoever waits. Left to others: ending.
+//! Signals a fatal error from the health monitors to the process, which then exits.
 
 use tokio::sync::watch;
 
-/// Why a node cannot go on, once that is so.
+/// The first fatal error of a node, if any.
 #[derive(Debug)]
 pub struct Fatal(watch::Sender<Option<String>>);
 
@@ -22,7 +21,7 @@ impl Fatal {
         });
     }
 
-    /// Waits for a reason.
+    /// Waits for a fatal error and returns its message.
     pub async fn wait(&self) -> String {
         let mut reasons = self.0.subscribe();
         loop {
@@ -32,7 +31,7 @@ impl Fatal {
             reasons
                 .changed()
                 .await
-                .expect("the sender lives as long as its subscriber is awaited");
+                .expect("`self` owns the sender");
         }
     }
 }

@@ -1,9 +1,9 @@
-//! Raft for the groups of one node, on openraft: the log that all groups share, the disk below
-//! it, and the types that every group is built with. A command arrives here as opaque entry bytes
-//! and leaves, once a quorum has flushed it, for the shard's `apply`. Guarantees: nothing is
-//! acknowledged before it is flushed. What a command means is left to `cluster`.
+//! Runs the raft groups of one node on openraft: the system group and one group per shard.
 //!
-//! Its rooms stand in layers, from `types` and `ports` up to `node`; `ARCHITECTURE.md` lists them.
+//! Commands enter as opaque entries and reach the shard's `apply` once a quorum has flushed them. Nothing is
+//! acknowledged before it is flushed. The `cluster` crate defines the commands.
+//!
+//! The modules are layered, from `types` and `ports` up to `node`; see `ARCHITECTURE.md`.
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
@@ -33,7 +33,6 @@ pub mod state_machine;
 pub mod status;
 pub mod types;
 
-// The paths by which other crates know these rooms.
 pub use errors as proposer;
 pub use group::timing as settings;
 pub use membership::discovery as bootstrap;
@@ -45,7 +44,6 @@ pub use rpc as remote;
 pub use state_machine::{apply_threads as apply, memory};
 pub use status::Status;
 
-/// What a leader does, as other crates know it.
 pub mod driver {
     pub use crate::state_machine::news as waiters;
 }

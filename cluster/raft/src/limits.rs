@@ -1,30 +1,31 @@
-//! Every limit of this crate, with its unit, default and reason. Settings of a node are checked
-//! against these before anything is opened; tests shrink them to reach rolls, relief and refusals
-//! within a few records. Left to others: limits that bear on a turn (they travel in the log).
+//! The limits of this crate, each with its unit, default and rationale.
+//!
+//! None of them affects the result of a turn; such limits are replicated through the log. Tests shrink them to reach
+//! edge cases quickly.
 
-/// Sizes and bounds of the segmented log. All are bytes unless the name says otherwise.
+/// Limits of the segmented log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogLimits {
-    /// Length of a segment file. Default 32 MiB: a roll costs two flushes, so that at 10 MB/s it
-    /// is one in thirty thousand flushes, and a fresh file is zero-filled within 50 ms.
+    /// The size of a segment file. Default 32 MiB: starting a segment costs two flushes, which is negligible at 10
+    /// MB/s, and zero-filling a file takes under 50 ms.
     pub segment_bytes: u32,
-    /// Most bytes in one write, and so between two flushes. Default 4 MiB: also the reach of a
-    /// torn write that recovery has to wipe. An entry must fit into it.
+    /// The maximum size of one write, and thus of an entry. Default 4 MiB. It also bounds the torn write that recovery
+    /// must erase.
     pub write_bytes_max: u32,
-    /// Bytes of recent entries kept in memory, over all groups. Default 16 MiB: replication and
-    /// apply read what was appended within the last second or so.
+    /// The size of the entry cache shared by all groups. Default 16 MiB: replication and apply read roughly the last
+    /// second of entries.
     pub cache_bytes_max: u64,
-    /// Free bytes on the disk below which appends are refused. Default 64 MiB: room for two more
-    /// segments, so that votes and purges still go through.
+    /// The free disk space below which appends are rejected. Default 64 MiB: two more segments, so that votes and
+    /// purges still succeed.
     pub free_bytes_reserve: u64,
-    /// Count of segments from which on a few old live entries are rewritten forward, so that the
-    /// segments behind them can be reused. Default 16 (half a GiB).
+    /// The segment count above which old live entries are rewritten, so that their segments can be reused. Default 16
+    /// (512 MiB).
     pub segments_pinned_max: u32,
-    /// Count of used-up segment files that are kept for reuse. Default 2: a reused file needs no
-    /// zero-filling and keeps the short flush.
+    /// The number of retired segment files kept for reuse. Default 2: a reused file needs no zero-filling and flushes
+    /// quickly.
     pub segments_spare_max: u32,
-    /// Most bytes that one read of entries for replication returns (the first entry always
-    /// does). Default 512 KiB: half of the bus's message limit.
+    /// The maximum size of one read for replication, except that the first entry is always returned. Default 512 KiB:
+    /// half of the bus's message limit.
     pub read_bytes_max: u64,
 }
 
@@ -43,16 +44,16 @@ impl Default for LogLimits {
 }
 
 impl LogLimits {
-    /// Names the first limit that contradicts another, or nothing if they fit together.
+    /// Describes the first inconsistency among the limits, if any.
     #[must_use]
     pub fn contradiction(&self) -> Option<String> {
         if self.write_bytes_max < 512 {
             return Some(format!(
-                "write_bytes_max is {}, at least 512 is needed",
+                "write_bytes_max is {}, but must be at least 512",
                 self.write_bytes_max
             ));
         }
-        // A segment holds at least a whole write with its checkpoint (twice the limit, at most).
+        // A segment must hold a whole write with its checkpoint, which is at most twice the limit.
         if u64::from(self.segment_bytes) < 4 * u64::from(self.write_bytes_max) {
             return Some(format!(
                 "segment_bytes ({}) must be at least four times write_bytes_max ({})",
@@ -66,15 +67,14 @@ impl LogLimits {
     }
 }
 
-/// What the shards of a node may take of its memory.
+/// The memory limits of a node's shards.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemoryLimits {
-    /// Bytes of workers that stay decoded, over all shards of the node. Default 256 MiB: some two
-    /// hundred thousand small workers; the others are read from disk when a message comes.
+    /// The total size of decoded workers cached by all shards. Default 256 MiB, about 200,000 small workers. Others are
+    /// loaded from disk on demand.
     pub worker_bytes_max: usize,
-    /// Bytes of changes that the disk of the state does not have yet beyond which clients are told to come
-    /// back; beyond twice as many apply waits. Default 64 MiB, which takes about twice as much
-    /// memory: several times what waits while the disk keeps up.
+    /// The amount of unflushed state above which client requests are rejected; at twice this amount apply blocks.
+    /// Default 64 MiB, several times the normal level. It uses about twice as much memory.
     pub unflushed_bytes_max: u64,
 }
 
@@ -87,47 +87,44 @@ impl Default for MemoryLimits {
     }
 }
 
-/// Evidence files of replicas that differed, kept for each shard. Each has a few hundred bytes.
+/// The number of divergence evidence files retained per shard. Each has a few hundred bytes.
 pub const EVIDENCE_MAX: usize = 8;
 
-/// Bytes of one file of a snapshot that is being received (16 MiB): reserved at once, so that a full
-/// disk is noticed early, and little enough that a small snapshot reserves little.
+/// The size of each spool file of an incoming snapshot. Files are preallocated, so that a full disk is detected early.
 pub const SPOOL_FILE_BYTES: u64 = 16 << 20;
 
-/// Bytes of one piece of a request or answer between nodes that is larger (256 KiB): a quarter of what a
-/// bus takes in one message, so that what is small passes between two pieces.
+/// The piece size for large requests and responses between nodes: a quarter of the bus's message limit, so that small
+/// messages can pass between pieces.
 pub const PIECE_BYTES: usize = 256 << 10;
 
-/// Bytes of large requests and answers that a node keeps while their pieces come and go (128 MiB): beyond
-/// it a request is told to come again.
+/// The total size of piecewise transfers that a node buffers. Further ones are rejected and retried.
 pub const PIECES_BYTES_MAX: usize = 128 << 20;
 
-/// Milliseconds without another piece after which a transfer is given up.
+/// The time without a new piece after which a transfer is abandoned.
 pub const PIECES_IDLE_MS: u64 = 10_000;
 
-/// Bytes in a millisecond that a transfer makes at least (1 MB in a second): what is slower has failed.
+/// The minimum transfer rate (1 MB/s), used to compute timeouts.
 pub const SLOWEST_BYTES_PER_MS: u64 = 1_000;
 
-/// Large proposals of a node that are on their way to a quorum at a time (8): each has its payload in
-/// memory, and more would only share the same network.
+/// The number of large proposals that a node replicates concurrently. Each holds its payload in memory, and more would
+/// only compete for the network.
 pub const PAYLOADS_PLACING_MAX: usize = 8;
 
-/// Entries that a node may lack of a group's log and still be asked to lead it: those that are on their way to it.
+/// The number of entries by which the target of a leadership transfer may lag, to allow for entries in flight.
 pub const TRANSFER_LAG_MAX: u64 = 16;
 
-/// Milliseconds that an entry waits for its payload, which no node gives, before its group stops here.
+/// How long apply waits for a payload that no node provides before it stops the replica.
 pub const PAYLOAD_MISSING_MS: u64 = 600_000;
 
-/// How long large payloads are kept beside the log.
+/// Retention limits of external payloads.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PayloadLimits {
-    /// Milliseconds that a payload is kept which no entry of the log names. Default 120,000: far longer
-    /// than an entry takes from the moment that its payload is on a quorum.
+    /// How long an unreferenced payload is retained. Default 120,000 ms, far longer than it takes to commit the entry
+    /// that refers to it.
     pub grace_ms: u64,
-    /// Bytes of payloads that the log of one group may name without being cut as far as its snapshot
-    /// goes. Default 64 MiB: what is behind a snapshot only serves followers that are a little late.
+    /// The payload bytes that a group's log may refer to before it is purged up to its snapshot. Default 64 MiB.
     pub named_bytes_max: u64,
-    /// Milliseconds between two looks at which payloads are needed. Default 5,000.
+    /// The interval of payload garbage collection. Default 5,000 ms.
     pub look_ms: u64,
 }
 
@@ -141,25 +138,25 @@ impl Default for PayloadLimits {
     }
 }
 
-/// Bounds of what is proposed to a group.
+/// Limits on the proposals to a group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProposerLimits {
-    /// Proposals that may wait for one group. Default 16,384: about a second of work; beyond it a
-    /// client is better told to come back.
+    /// The length of a group's proposal queue. Default 16,384, about one second of work.
     pub queue_proposals_max: usize,
-    /// Bytes of commands that share an entry. Default 256 KiB: a few fit one bus message.
+    /// The maximum size of the commands batched into an entry. Default 256 KiB, so that several entries fit in a bus
+    /// message.
     pub entry_bytes: usize,
-    /// Commands that share an entry. Default 1,024: what is gained by sharing is gained by then.
+    /// The maximum number of commands batched into an entry. Default 1,024; larger batches gain little.
     pub entry_commands_max: usize,
-    /// Bytes of the commands of one proposal from which on they stand beside the log. Default 128 KiB: below
-    /// it one flush of the log costs less than a file of its own.
+    /// The size from which a proposal is stored as an external payload. Default 128 KiB: below that, a log flush is
+    /// cheaper than a separate file.
     pub payload_bytes_min: usize,
-    /// Bytes of the commands of one proposal. Default: what a whole entry may have.
+    /// The maximum size of one proposal. Defaults to the maximum entry size.
     pub command_bytes_max: usize,
-    /// Milliseconds that an append may take before whoever proposed is told that its outcome is
-    /// unknown. Default 10,000: longer than any election.
+    /// The timeout after which a proposal's outcome is reported as unknown. Default 10,000 ms, longer than any
+    /// election.
     pub append_deadline_ms: u64,
-    /// Milliseconds after which an overloaded group is worth another try. Default 100.
+    /// The retry delay that an overloaded group suggests. Default 100 ms.
     pub retry_after_ms: u64,
 }
 
@@ -177,64 +174,59 @@ impl Default for ProposerLimits {
     }
 }
 
-/// Bounds of what a leader's driver keeps and how often it acts.
+/// Limits and intervals of a shard's driver.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DriverLimits {
-    /// News that a slow subscriber may be behind before it loses the oldest and reads state. Default 512, made at once
-    /// for each shard.
+    /// The number of events by which a subscriber may lag before it loses the oldest and must read the state. Default
+    /// 512, preallocated per shard.
     pub news_capacity: usize,
-    /// Bytes of parcels of one channel kept in memory; beyond it they are read from the store.
-    /// Default 4 MiB.
+    /// The size of each channel's parcel buffer; further parcels are read from the store. Default 4 MiB.
     pub channel_memory_bytes: usize,
-    /// Milliseconds that one batch of a channel may take. Default 2,000.
+    /// The timeout for delivering one channel batch. Default 2,000 ms.
     pub channel_deadline_ms: u64,
-    /// Milliseconds before a failed batch is sent again. Default 50, so that an election of the
-    /// target is noticed at once.
+    /// The delay before a failed batch is resent. Default 50 ms, so that the target's new leader is found quickly.
     pub channel_retry_ms: u64,
-    /// Milliseconds between two records of how far a channel was taken. Default 250: nothing waits
-    /// for them, and there is a channel for each pair of shards.
+    /// The interval at which a channel's progress is logged. Default 250 ms: nothing waits for it, and each pair of
+    /// shards has a channel.
     pub channel_acknowledge_ms: u64,
-    /// Milliseconds that an external service has for its answer, where a shard keeps its requests as version 1 of
-    /// what scripts mean does. Default 5,000.
+    /// The timeout of an external service call under semantics version 1. Default 5,000 ms.
     pub service_deadline_ms: u64,
-    /// Milliseconds without a word after which an external service is asked again. Default 30,000: a service that works
-    /// longer says so.
+    /// The time without a report after which an external service is retried. Default 30,000 ms. A slower service must
+    /// send `Troupe-Working`.
     pub service_silence_ms: u64,
-    /// Milliseconds between two looks whether a service is there again, or the bus. Default 1,000.
+    /// The retry interval while a service or the bus is unavailable. Default 1,000 ms.
     pub service_look_ms: u64,
-    /// Milliseconds that an HTTP request of a worker has at least if it names no `timeout`. Default 10,000.
+    /// The minimum timeout of an `Http` request that specifies no `timeout`. Default 10,000 ms.
     pub http_deadline_ms: u64,
-    /// Milliseconds that it may ask for. Default 120,000: it holds one of the places of its shard.
+    /// The maximum `timeout` of an `Http` request, which occupies one of its shard's slots. Default 120,000 ms.
     pub http_deadline_ms_max: u64,
-    /// Bytes of a response that a worker gets. Default 512 KiB: as a value it may be larger, and has
-    /// to fit a message.
+    /// The maximum size of an `Http` response body. Default 512 KiB, because the decoded value may be larger and must
+    /// fit in a message.
     pub http_response_bytes: usize,
-    /// Redirects that a request follows. Default 5.
+    /// The maximum number of redirects. Default 5.
     pub http_redirects_max: u32,
-    /// Calls to external services under way at a time for one shard. Default 256.
+    /// The maximum number of concurrent service calls per shard. Default 256.
     pub service_calls_max: usize,
     /// A seeded bug for the simulation: the leader sends queued requests whose calls have ended.
     #[cfg(feature = "mutants")]
     pub sends_withdrawn: bool,
-    /// Milliseconds between two hashes of a shard's state, where something was applied. Default
-    /// 30,000.
+    /// The interval between checkpoints (state hashes) of an active shard. Default 30,000 ms.
     pub checkpoint_ms: u64,
-    /// Milliseconds that a checkpoint waits for the hashes of replicas. Default 60,000: replicas that
-    /// are still silent then count as lost, and if the others differ the shard stops.
+    /// How long a checkpoint waits for the replicas' hashes. Default 60,000 ms. Silent replicas then count as lost, and
+    /// the shard halts if the others differ.
     pub agreement_ms: u64,
-    /// Milliseconds between two looks at what replicas have said. Default 250: half of the time
-    /// between two reports.
+    /// The interval at which reported hashes are checked. Default 250 ms, half the report interval.
     pub agreement_look_ms: u64,
-    /// Bytes of history that the shards of a node may keep together, each an even part; 0: all that
-    /// retention leaves. Default 0: a node sets it.
+    /// The total history size of a node's shards, divided evenly; 0 means unlimited. Default 0; the node's settings
+    /// provide a value.
     pub history_bytes_max: u64,
-    /// Newest steps that an instance keeps while it runs, although its shard keeps too much. Default 100.
+    /// The number of recent steps of a running instance that size-based pruning retains. Default 100.
     pub history_floor_steps: u64,
-    /// Milliseconds between two looks at how much history a shard keeps. Default 1,000.
+    /// The interval at which the history size is checked. Default 1,000 ms.
     pub history_look_ms: u64,
-    /// Milliseconds before the driver proposes again what could not be proposed. Default 50.
+    /// The delay before the driver retries a failed proposal. Default 50 ms.
     pub propose_retry_ms: u64,
-    /// What turns may use, which the leader has its shard follow. Default none: what the shard's log says stays.
+    /// The turn limits that the leader proposes to its shard. By default the limits in the log are left unchanged.
     pub turn: Option<vm::Limits>,
 }
 
@@ -268,33 +260,31 @@ impl Default for DriverLimits {
     }
 }
 
-/// Times of what nodes tell each other.
+/// Intervals and timeouts of communication between nodes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterLimits {
-    /// Milliseconds between two reports of a node to all others. Default 500: a report has a few
-    /// hundred bytes.
+    /// The interval between a node's status reports. Default 500 ms; a report has a few hundred bytes.
     pub report_ms: u64,
-    /// Milliseconds without a report after which a node counts as silent. Default 2,500.
+    /// The time without a report after which a node counts as silent. Default 2,500 ms.
     pub silent_ms: u64,
-    /// Milliseconds between two heartbeats of a node that looks for its cluster. Default 50.
+    /// The heartbeat interval of a node that is looking for its cluster. Default 50 ms.
     pub hello_ms: u64,
-    /// Milliseconds that a node which expects nobody else listens for a cluster of its name on a
-    /// bus that others can reach. Default 300.
+    /// How long a node on a shared bus listens for an existing cluster before it may form one. Default 300 ms.
     pub discovery_ms: u64,
-    /// Milliseconds that one request between nodes may take. Default 2,000.
+    /// The timeout of a request between nodes. Default 2,000 ms.
     pub request_ms: u64,
-    /// Milliseconds that the first try of a request may take which is sent again where it gets no
-    /// answer; each further one has twice as long, up to `request_ms`. Default 400.
+    /// The timeout of the first attempt of a retryable request. It doubles with each attempt, up to `request_ms`.
+    /// Default 400 ms.
     pub first_try_ms: u64,
-    /// Milliseconds between two looks of the placement controller. Default 200.
+    /// The interval of the placement controller. Default 200 ms.
     pub placement_ms: u64,
-    /// Moves of shards under way at a time. Default 2: a move copies a shard.
+    /// The maximum number of concurrent shard moves. Default 2, because a move copies a whole shard.
     pub moves_max: usize,
-    /// Milliseconds that a move may take before it is given up. Default 120,000.
+    /// The time after which a move is abandoned. Default 120,000 ms.
     pub move_deadline_ms: u64,
-    /// Entries that a learner may be behind when it becomes a voter. Default 64.
+    /// The lag in entries at which a learner may become a voter. Default 64.
     pub caught_up_entries: u64,
-    /// Milliseconds between two tries of a proposal that found no leader. Default 20.
+    /// The delay before retrying a proposal that found no leader. Default 20 ms.
     pub submit_retry_ms: u64,
 }
 

@@ -1,8 +1,8 @@
-//! Spans of commits, deliveries, sends, turns, effects and beginnings. The proposer and the driver come
-//! before it, the node's exporter after it. Guarantees: ids come from message ids, so the spans of
-//! one request form one trace across nodes and failovers; each message that is done with has one span
-//! (`taken_id`), below which stands all that follows from it; only a leader makes them; nothing is
-//! computed where nobody takes spans. Left to others: sampling beyond the trace's flag, export.
+//! The spans of messages: commits, deliveries, sends, turns, service calls and timers.
+//!
+//! Span ids derive from message ids, so one request forms one trace across nodes and failovers. Each processed message
+//! has one span (`processing_id`) that is the parent of everything it causes. Only leaders create these spans, and only
+//! if the sink is enabled.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use cluster::record::{MessageFate, TurnOutcome};
 use transport::span::{Attribute, Span, SpanSink};
 use transport::{HopKind, MessageId, ShardId, Stamp};
 
-/// One hop of one message between two times.
+/// Creates the span of one hop of a message.
 pub(crate) fn hop(stamp: &Stamp, hop: HopKind, parent: Option<[u8; 8]>, times: (u64, u64)) -> Span {
     Span {
         hop,
@@ -27,37 +27,37 @@ pub(crate) fn hop(stamp: &Stamp, hop: HopKind, parent: Option<[u8; 8]>, times: (
     }
 }
 
-/// The span id of a hop of a message.
+/// Returns the span id of a hop of a message.
 fn id_of(message: MessageId, hop: HopKind) -> [u8; 8] {
     transport::trace::span_id(message, hop)
 }
 
-/// The span of what was made of a message: the turn in which a worker took it, or what stands in for that.
+/// Returns the id of the span in which a message was processed: its turn, or the equivalent for other outcomes.
 fn taken_id(message: MessageId) -> [u8; 8] {
     id_of(message, HopKind::Turn)
 }
 
-/// What a message hangs below: what was made of its cause, or else the gateway, or the beginning, of its story.
+/// Returns a message's parent span: the processing of its cause, or else the root of its story.
 fn cause_of(stamp: &Stamp) -> [u8; 8] {
     stamp.cause.map_or(stamp.trace.span_id, taken_id)
 }
 
-/// What happened to an entry, told to whoever exports spans.
+/// An observer of committed entries.
 pub trait CommitObserver<C>: Send + Sync + 'static {
-    /// Whether it wants to know.
+    /// Returns whether the observer needs to be called.
     fn is_enabled(&self) -> bool;
 
-    /// These commands were appended and committed between two times, nanoseconds since 1970.
+    /// Reports commands that were appended and committed between two Unix times in nanoseconds.
     fn committed(&self, commands: &[C], start_unix_nanos: u64, end_unix_nanos: u64);
 }
 
-/// Makes the spans of committed commands.
+/// Records the spans of committed commands.
 pub struct CommitSpans {
     sink: Arc<dyn SpanSink>,
 }
 
 impl CommitSpans {
-    /// Into that sink.
+    /// Creates an observer that records to `sink`.
     #[must_use]
     pub fn new(sink: Arc<dyn SpanSink>) -> Self {
         Self { sink }
@@ -78,7 +78,7 @@ impl<C: Committed> CommitObserver<C> for CommitSpans {
 
 /// A command that may have spans.
 pub trait Committed: Send + Sync + 'static {
-    /// Makes them.
+    /// Records the command's spans.
     fn spans(&self, times: (u64, u64), sink: &dyn SpanSink);
 }
 
@@ -110,7 +110,7 @@ impl Committed for Command {
     }
 }
 
-/// From append to committed, below the gateway's span.
+/// Records the time from append to commit, as a child of the gateway's span.
 fn commit(stamp: &Stamp, times: (u64, u64), sink: &dyn SpanSink) {
     if stamp.trace.is_sampled() {
         let parent = id_of(stamp.id, HopKind::Door);
@@ -118,10 +118,10 @@ fn commit(stamp: &Stamp, times: (u64, u64), sink: &dyn SpanSink) {
     }
 }
 
-/// One leg of a message's way: the shard that sent it, and its number in the channel.
+/// One leg of a message's route: the sending shard and the message's number in the channel.
 pub(crate) type Leg = (ShardId, u64);
 
-/// Arrived at the shard at the end of a leg, below the span of the send.
+/// Records the arrival at the target shard, as a child of the send span.
 fn deliver(stamp: &Stamp, leg: Leg, times: (u64, u64), sink: &dyn SpanSink) {
     if stamp.trace.is_sampled() {
         let parent = leg_id(stamp.id, HopKind::Send, leg);
@@ -135,7 +135,7 @@ fn leg_id(message: MessageId, hop: HopKind, (source, number): Leg) -> [u8; 8] {
     transport::trace::leg_span_id(message, hop, source, number)
 }
 
-/// Sent by a turn of its cause, to another shard, until that acknowledged it.
+/// Records the time from sending a message to another shard until that shard acknowledged it.
 pub(crate) fn send(stamp: &Stamp, leg: Leg, times: (u64, u64), sink: &dyn SpanSink) {
     if stamp.trace.is_sampled() {
         let mut span = hop(stamp, HopKind::Send, Some(cause_of(stamp)), times);
@@ -144,7 +144,7 @@ pub(crate) fn send(stamp: &Stamp, leg: Leg, times: (u64, u64), sink: &dyn SpanSi
     }
 }
 
-/// One request to a service, below the span of the whole call, which ends with the answer.
+/// Records one attempt of a service request, as a child of the span of the whole call.
 pub(crate) fn effect(
     stamp: &Stamp,
     service: &str,
@@ -161,8 +161,8 @@ pub(crate) fn effect(
     }
 }
 
-/// A message in which no worker took a turn, from when it was sent: a call to a service with all its
-/// requests, an output, a subscription, an end, a dead letter.
+/// Records a message that was settled without a turn, such as a service call, an output, a subscription or a dead
+/// letter. The span starts when the message was sent.
 pub(crate) fn settled(news: &SettledNews, times: (u64, u64), sink: &dyn SpanSink) {
     let stamp = &news.stamp;
     if !stamp.trace.is_sampled() {
@@ -186,7 +186,7 @@ pub(crate) fn settled(news: &SettledNews, times: (u64, u64), sink: &dyn SpanSink
     sink.record(span);
 }
 
-/// What became of a message, in a word, and why it failed where it did.
+/// Returns the `troupe.outcome` attribute of a message, and its error if it failed.
 fn outcome(fate: &MessageFate) -> (&'static str, Option<String>) {
     match fate {
         MessageFate::Applied { .. } => ("ended", None),
@@ -203,7 +203,7 @@ fn outcome(fate: &MessageFate) -> (&'static str, Option<String>) {
     }
 }
 
-/// The beginning of a story that the clock or a deploy began: stands where others have a gateway.
+/// Records the root span of a story that a timer or a deploy started, in place of a gateway span.
 pub(crate) fn began(stamp: &Stamp, times: (u64, u64), sink: &dyn SpanSink) {
     if stamp.trace.is_sampled() {
         let mut span = hop(stamp, HopKind::Timer, None, times);
@@ -212,7 +212,7 @@ pub(crate) fn began(stamp: &Stamp, times: (u64, u64), sink: &dyn SpanSink) {
     }
 }
 
-/// What an input made its worker do.
+/// Records a turn.
 pub(crate) fn turn(news: &TurnNews, times: (u64, u64), sink: &dyn SpanSink) {
     let stamp = &news.stamp;
     if !stamp.trace.is_sampled() {

@@ -1,4 +1,4 @@
-//! A snapshot far larger than what may be in memory is received and read back.
+//! Tests that receiving a large snapshot uses little memory.
 #![allow(clippy::unwrap_used)]
 
 use std::sync::Arc;
@@ -8,14 +8,14 @@ use cluster::store::Pair;
 use cluster_raft::disk::{Disk, FileDisk};
 use cluster_raft::state_machine::spool::Spool;
 
-/// What the snapshot has, and what the process may grow by while it is received.
+/// The size of the snapshot, and the allowed memory growth while receiving it.
 const SNAPSHOT_BYTES: usize = 192 << 20;
 const GROWTH_BYTES_MAX: u64 = 32 << 20;
 
 const CHUNK_PAIRS: usize = 64;
 const VALUE_BYTES: usize = 4 << 10;
 
-/// The most memory that this process ever had resident. It has one test, so that no other counts.
+/// Returns the peak resident memory. This binary has only one test, so that no other affects it.
 fn most_resident_bytes() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap();
     let line = status

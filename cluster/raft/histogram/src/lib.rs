@@ -1,8 +1,7 @@
-//! Counts of values by powers of two: what openraft keeps of the sizes of its batches. openraft's
-//! core comes before it, whoever prints openraft's statistics after it. Guarantees: 65 counters a
-//! histogram and nothing shared, where the published crate of this name makes tables of 25 MiB for
-//! sixteen resolutions when the first histogram is made. Left to others: anything finer than a
-//! power of two.
+//! A minimal replacement for the histogram crate that openraft uses for its batch sizes.
+//!
+//! Values are counted in 65 buckets, one per power of two. The published crate allocates 25 MiB of tables for sixteen
+//! resolutions when the first histogram is created.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -10,37 +9,37 @@ use std::marker::PhantomData;
 /// One counter for zero, and one for each number of significant bits.
 const COUNTERS: usize = 65;
 
-/// How often values of each number of significant bits were recorded.
+/// Counts of values, bucketed by their number of significant bits.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Histogram<T = ()> {
     counts: [u64; COUNTERS],
     kind: PhantomData<T>,
 }
 
-/// Values below which so many parts of all values lie: the largest of their power of two.
+/// Percentiles, each rounded up to the largest value of its bucket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PercentileStats {
-    /// Values recorded.
+    /// The number of recorded values.
     pub samples: u64,
-    /// One of a thousand is not above it.
+    /// The 0.1th percentile.
     pub p0_1: u64,
-    /// One of a hundred is not above it.
+    /// The 1st percentile.
     pub p1: u64,
-    /// Five of a hundred are not above it.
+    /// The 5th percentile.
     pub p5: u64,
-    /// Ten of a hundred are not above it.
+    /// The 10th percentile.
     pub p10: u64,
-    /// Half are not above it.
+    /// The median.
     pub p50: u64,
-    /// Ninety of a hundred are not above it.
+    /// The 90th percentile.
     pub p90: u64,
-    /// Ninety-nine of a hundred are not above it.
+    /// The 99th percentile.
     pub p99: u64,
-    /// All but one of a thousand are not above it.
+    /// The 99.9th percentile.
     pub p99_9: u64,
 }
 
-/// Several histograms with names, to be printed.
+/// A printable list of named histograms.
 #[derive(Debug, Clone, Default)]
 pub struct AsciiChart {
     series: Vec<(String, PercentileStats)>,
@@ -53,7 +52,7 @@ impl<T> Default for Histogram<T> {
 }
 
 impl<T> Histogram<T> {
-    /// Without any values.
+    /// Creates an empty histogram.
     #[must_use]
     pub const fn new() -> Self {
         Self {
@@ -72,7 +71,7 @@ impl<T> Histogram<T> {
         self.counts[significant_bits(value)] += times;
     }
 
-    /// Values recorded, and where they lie.
+    /// Returns the sample count and the percentiles.
     #[must_use]
     pub fn percentile_stats(&self) -> PercentileStats {
         PercentileStats {
@@ -88,7 +87,7 @@ impl<T> Histogram<T> {
         }
     }
 
-    /// The largest value of the power of two in which so many thousandths are reached; 0 for none.
+    /// Returns the largest value of the bucket that contains the given quantile, or 0 if the histogram is empty.
     fn below(&self, thousandths: u64) -> u64 {
         let all: u64 = self.counts.iter().sum();
         let wanted = u128::from(all) * u128::from(thousandths);
@@ -104,13 +103,13 @@ impl<T> Histogram<T> {
 }
 
 impl AsciiChart {
-    /// Without any histograms.
+    /// Creates an empty chart.
     #[must_use]
     pub const fn new() -> Self {
         Self { series: Vec::new() }
     }
 
-    /// With one more.
+    /// Adds a histogram.
     #[must_use]
     #[expect(
         clippy::needless_pass_by_value,
@@ -122,7 +121,7 @@ impl AsciiChart {
         self
     }
 
-    /// What is printed: a line for each.
+    /// Returns a value that prints one line per histogram.
     #[must_use]
     pub const fn detailed(&self) -> &impl fmt::Display {
         self
@@ -150,7 +149,7 @@ impl fmt::Display for PercentileStats {
         } = self;
         write!(
             out,
-            "{samples} values, half up to {p50}, 90% {p90}, 99% {p99}, 99.9% {p99_9}"
+            "{samples} values, p50 {p50}, p90 {p90}, p99 {p99}, p99.9 {p99_9}"
         )
     }
 }
@@ -182,7 +181,7 @@ mod tests {
         assert_eq!(stats.p99, u64::MAX);
         let shown = AsciiChart::new().add("sizes", histogram).to_string();
         assert!(
-            shown.starts_with("sizes: 10 values, half up to 3"),
+            shown.starts_with("sizes: 10 values, p50 3"),
             "{shown}"
         );
     }

@@ -1,9 +1,8 @@
-//! What stands in the file of a backup. Sections of groups come before it, a restore or a check after it.
-//! Guarantees: bytes that are not what was written are found out, and where; reading takes no more memory than one
-//! frame. Left to others: where the bytes are kept.
+//! The backup file format. The reader detects corruption, reports its offset, and holds one frame in memory at a time.
 //!
-//! A mark and a version byte, then frames: length, checksum, one record. First the head, then for each group from
-//! 0 on its head, pairs, entries and its end, then the end of all with a hash of everything before it.
+//! A file starts with a magic string and a version byte, followed by frames: length, checksum, one record. The first
+//! record is the header. Each group, from 0 up, then has a start record, key-value pairs, log entries and an end
+//! record. The last record contains a hash of all preceding bytes.
 
 use std::io::{self, Read};
 
@@ -12,101 +11,102 @@ use cluster::store::Pair;
 use serde::{Deserialize, Serialize};
 use transport::{ClusterId, Incarnation};
 
-/// What such a file begins with.
+/// The first bytes of a backup file.
 pub const MARK: &[u8; 8] = b"TROUPEBK";
-/// The format that this program writes and reads.
+/// The format version that this build reads and writes.
 pub const VERSION: u8 = 1;
 
-/// Bytes before each record: its length and checksum.
+/// The size of a frame's length and checksum.
 const FRAME_HEAD_BYTES: usize = 8;
-/// Bytes of one record at most: the largest value of a store with room around it.
+/// The maximum record size: the largest value of a store, plus overhead.
 const RECORD_BYTES_MAX: usize = 32 << 20;
 
-/// What a backup is of.
+/// The header of a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Head {
     /// The cluster that was backed up.
     pub cluster: ClusterId,
-    /// Its name.
+    /// The cluster's name.
     pub name: String,
-    /// Its shards.
+    /// The number of shards.
     pub shard_count: u32,
-    /// The number of the cut.
+    /// The number of the cut, which identifies the backup.
     pub cut: u64,
-    /// When it was begun, in milliseconds since 1970 by the clock of the node that was asked.
+    /// The start time in Unix milliseconds, by the clock of the coordinating node.
     pub unix_ms: u64,
-    /// The version of the program that made it.
+    /// The Troupe version that wrote the backup.
     pub program: String,
 }
 
-/// One part of the file.
+/// One record of the file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Record {
-    /// The first.
+    /// The first record.
     Head(Head),
-    /// A group begins; 0 is the system group.
+    /// The start of a group.
     Group {
-        /// Its number.
+        /// The group number; 0 is the system group.
         group: u32,
-        /// The incarnation that it was in.
+        /// The group's incarnation at the time of the backup.
         life: Incarnation,
-        /// The unit of the store that the pairs are of.
+        /// The store unit (count of applied entries) that the pairs reflect.
         unit: u64,
     },
-    /// Some of its content at that unit, ascending.
+    /// A page of the group's key-value pairs, in ascending key order.
     Pairs(Vec<Pair>),
-    /// Entries after that unit, each with its own, up to the one that makes the cut.
+    /// Log entries after that unit, each with its own unit, up to and including the cut.
     Entries(Vec<(u64, Bytes)>),
-    /// The group is complete.
+    /// The end of a group.
     GroupEnd {
-        /// Its pairs.
+        /// The number of pairs in the group.
         pairs: u64,
-        /// Its entries.
+        /// The number of entries in the group.
         entries: u64,
     },
-    /// The last.
+    /// The last record.
     End {
         /// BLAKE3 of all bytes before this frame.
         hash: [u8; 32],
     },
 }
 
-/// Why a file cannot be used.
+/// An error from reading a backup file.
 #[derive(Debug, thiserror::Error)]
 pub enum FormatError {
-    /// It cannot be read.
-    #[error("the file cannot be read: {0}")]
+    /// An I/O error.
+    #[error("cannot read the backup file: {0}")]
     Io(io::Error),
-    /// It is something else.
-    #[error("E-backup-foreign: this is no backup of a cluster")]
+    /// The file is not a backup.
+    #[error("E-backup-foreign: the file is not a Troupe backup")]
     Foreign,
-    /// Another version of the format.
+    /// The format version is unsupported.
     #[error(
-        "E-backup-version: the backup has format {found}, this program reads {VERSION}; restore it with the program that made it"
+        "E-backup-version: the backup has format version {found}, but this build reads version {VERSION}; restore \
+         it with the Troupe version that wrote it"
     )]
     Version {
-        /// Its version.
+        /// The file's version.
         found: u8,
     },
-    /// It ends too early.
+    /// The file is truncated.
     #[error(
-        "E-backup-incomplete: the backup ends at byte {offset}, before its end; it was cut off"
+        "E-backup-incomplete: the backup is truncated at byte {offset}"
     )]
     Incomplete {
-        /// Where it stands in the file.
+        /// The offset at which the file ends.
         offset: u64,
     },
-    /// Something in it is not what was written.
+    /// The file is corrupt.
     #[error("E-backup-damaged: the backup is damaged at byte {offset}: {reason}")]
     Damaged {
-        /// The frame that cannot be used begins here.
+        /// The offset of the corrupt frame.
         offset: u64,
-        /// What is wrong.
+        /// A description of the corruption.
         reason: String,
     },
 }
 
-/// The bytes that a file begins with.
+/// Returns the magic string and the version byte.
 #[must_use]
 pub fn beginning() -> Bytes {
     let mut bytes = MARK.to_vec();
@@ -114,7 +114,7 @@ pub fn beginning() -> Bytes {
     Bytes::from(bytes)
 }
 
-/// A record as a frame.
+/// Encodes a record as a frame.
 #[must_use]
 pub fn frame(record: &Record) -> Bytes {
     let record = postcard::to_stdvec(record).expect("postcard encodes every record");
@@ -126,20 +126,20 @@ pub fn frame(record: &Record) -> Bytes {
     Bytes::from(bytes)
 }
 
-/// What a file holds, told by its records.
+/// The totals of a backup file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Summary {
-    /// What it is of.
+    /// The file's header.
     pub head: Head,
-    /// Pairs of all groups.
+    /// The number of pairs in all groups.
     pub pairs: u64,
-    /// Entries of all groups.
+    /// The number of entries in all groups.
     pub entries: u64,
-    /// Bytes of the file.
+    /// The file size.
     pub bytes: u64,
 }
 
-/// What has to come next.
+/// The kind of record that must come next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Expected {
     Head,
@@ -148,7 +148,7 @@ enum Expected {
     Nothing,
 }
 
-/// Reads a file, record by record, and checks it on the way.
+/// Reads and validates a backup file, record by record.
 pub struct Reader<R> {
     from: R,
     hasher: blake3::Hasher,
@@ -161,10 +161,10 @@ pub struct Reader<R> {
 }
 
 impl<R: Read> Reader<R> {
-    /// A reader from a file's beginning.
+    /// Creates a reader positioned at the start of a file.
     ///
     /// # Errors
-    /// `Foreign`, `Version`, or what the source reports.
+    /// Fails if the file is not a backup, has an unsupported version, or cannot be read.
     pub fn new(mut from: R) -> Result<Self, FormatError> {
         let mut mark = [0; MARK.len() + 1];
         let got = fill(&mut from, &mut mark).map_err(FormatError::Io)?;
@@ -195,30 +195,30 @@ impl<R: Read> Reader<R> {
         })
     }
 
-    /// Bytes read so far.
+    /// Returns the number of bytes read so far.
     #[must_use]
     pub fn offset(&self) -> u64 {
         self.offset
     }
 
-    /// The next record; none after the end.
+    /// Returns the next record, or `None` after the last one.
     ///
     /// # Errors
-    /// As in `FormatError`; nothing can be read after one.
+    /// See [`FormatError`]. The reader is unusable after an error.
     pub fn read(&mut self) -> Result<Option<Record>, FormatError> {
         let begin = self.offset;
         if self.expected == Expected::Nothing {
             let mut more = [0; 1];
             return match fill(&mut self.from, &mut more).map_err(FormatError::Io)? {
                 0 => Ok(None),
-                _ => Err(damaged(begin, "something follows its end")),
+                _ => Err(damaged(begin, "unexpected data after the last record")),
             };
         }
         let before = self.hasher.clone();
         let bytes = self.read_frame()?;
         let record: Record = match postcard::take_from_bytes(&bytes) {
             Ok((record, [])) => record,
-            Ok(_) => return Err(damaged(begin, "a record is longer than what it says")),
+            Ok(_) => return Err(damaged(begin, "a record has trailing bytes")),
             Err(error) => return Err(damaged(begin, &error.to_string())),
         };
         self.check(begin, &record, &before)?;
@@ -232,12 +232,12 @@ impl<R: Read> Reader<R> {
         let [a, b, c, d, e, f, g, h] = head;
         let length = u32::from_le_bytes([a, b, c, d]) as usize;
         if length > RECORD_BYTES_MAX {
-            return Err(damaged(begin, "a record of an impossible length"));
+            return Err(damaged(begin, "invalid record length"));
         }
         let mut bytes = vec![0; length];
         self.take(&mut bytes)?;
         if crc32fast::hash(&bytes) != u32::from_le_bytes([e, f, g, h]) {
-            return Err(damaged(begin, "a checksum does not match"));
+            return Err(damaged(begin, "checksum mismatch"));
         }
         Ok(bytes)
     }
@@ -254,7 +254,7 @@ impl<R: Read> Reader<R> {
         }
     }
 
-    /// Checks that the record may stand here.
+    /// Checks that `record` is valid at this position.
     fn check(
         &mut self,
         begin: u64,
@@ -294,15 +294,15 @@ impl<R: Read> Reader<R> {
             {
                 Expected::Nothing
             }
-            _ => return Err(damaged(begin, "a record that does not belong there")),
+            _ => return Err(damaged(begin, "unexpected record")),
         };
         Ok(())
     }
 
-    /// Reads to the end, and says what was there. `progress` is told of the bytes that were read.
+    /// Reads the remaining records and returns the totals. `progress` receives the number of bytes read so far.
     ///
     /// # Errors
-    /// As of [`Reader::read`].
+    /// See [`Reader::read`].
     pub fn finish(mut self, mut progress: impl FnMut(u64)) -> Result<Summary, FormatError> {
         while self.read()?.is_some() {
             progress(self.offset);
@@ -324,7 +324,7 @@ fn damaged(offset: u64, reason: &str) -> FormatError {
     }
 }
 
-/// Fills `bytes` as far as the source goes.
+/// Fills `bytes` until it is full or the source ends, and returns the number of bytes read.
 fn fill(from: &mut impl Read, bytes: &mut [u8]) -> io::Result<usize> {
     let mut got = 0;
     while got < bytes.len() {

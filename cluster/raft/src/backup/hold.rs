@@ -1,7 +1,7 @@
-//! What a node holds of its replicas while a backup is read: a view of each from before the cut, then the log's
-//! entries up to it. The gateway of the node that makes the backup comes before it, on this node or another. Guarantees:
-//! nothing waits for it, neither the log nor apply; what nobody reads any more is let go after a while. Left to
-//! others: beginning the cut (`node`), the bytes (`section`).
+//! Retains the data of local replicas while a backup reads it.
+//!
+//! A hold consists of a store view from before the cut and the log entries up to the cut. It blocks neither the log nor
+//! apply, and expires if the coordinating node stops using it.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -22,14 +22,14 @@ use crate::ports::blocking;
 use crate::routing::Router;
 use crate::types::{HoldRequest, Payload, Reference, SYSTEM, Step, group_of, units};
 
-/// How often it is looked for such holds.
+/// The interval between checks for expired holds.
 const LOOK: Duration = Duration::from_secs(10);
-/// How long a replica may take to apply the cut that its shard has made.
+/// The time allowed for a replica to apply a committed cut.
 const TAIL_PATIENCE: Duration = Duration::from_secs(10);
-/// Bytes of the log that are read at a time.
+/// The number of log bytes read at a time.
 const READ_BYTES: u64 = 4 << 20;
 
-/// Why a hold cannot be made or read.
+/// An error from creating or reading a hold.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct HoldError(String);
@@ -40,13 +40,13 @@ impl HoldError {
     }
 }
 
-/// What a node holds for backups.
+/// This node's holds, by backup number.
 pub(crate) struct Holds {
     router: Arc<Router>,
     log: Log,
     payloads: Arc<PayloadStore>,
     held: Mutex<BTreeMap<u64, Held>>,
-    /// Backups that this node gives to somebody.
+    /// The backups that this node coordinates.
     pub(super) unfinished: UnfinishedBackups,
 }
 
@@ -56,7 +56,7 @@ struct Held {
 }
 
 impl Holds {
-    /// Of the groups that run on this node, on its log and the payloads beside it.
+    /// Creates an empty set of holds.
     pub(crate) fn new(router: Arc<Router>, log: Log, payloads: Arc<PayloadStore>) -> Arc<Self> {
         Arc::new(Self {
             router,
@@ -71,7 +71,7 @@ impl Holds {
         self.held.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Keeps a section until it is let go, or nobody has asked for its backup for a while.
+    /// Retains a section until it is released or its backup expires.
     fn insert(self: &Arc<Self>, backup: u64, group: GroupId, section: Section) {
         let mut held = self.held();
         let is_first = !held.contains_key(&backup);
@@ -105,19 +105,18 @@ impl Holds {
         Ok(())
     }
 
-    /// Lets everything of a backup go.
     fn release(&self, backup: u64) {
         self.held().remove(&backup);
     }
 
-    /// Lets a backup go that nobody has asked for. False where it is gone.
+    /// Releases the backup if it has expired. Returns whether it is still held.
     fn sweep(&self, backup: u64) -> bool {
         let mut held = self.held();
         if held
             .get(&backup)
             .is_some_and(|held| held.used.elapsed() > KEPT)
         {
-            tracing::warn!(backup, "a backup that is read no more is let go");
+            tracing::warn!(backup, "backup expired because it was no longer being read");
             held.remove(&backup);
         }
         held.contains_key(&backup)
@@ -125,14 +124,14 @@ impl Holds {
 }
 
 fn gone() -> HoldError {
-    HoldError::new("the node holds nothing of it any more")
+    HoldError::new("the node no longer holds data for this backup")
 }
 
 impl Holds {
-    /// Answers one request. Only a read gives bytes.
+    /// Handles a request from the coordinating node. Only `Step::Read` returns data.
     ///
     /// # Errors
-    /// What it was asked for is not here, or cannot be read.
+    /// Fails if the requested data is not on this node or cannot be read.
     pub(crate) async fn answer(self: &Arc<Self>, request: HoldRequest) -> Result<Bytes, HoldError> {
         let backup = request.backup;
         match request.step {
@@ -147,10 +146,10 @@ impl Holds {
         Ok(Bytes::new())
     }
 
-    /// Whether a replica here has made a cut before: then every program that took part since can read them.
+    /// Returns whether a local replica has applied a cut before, which proves that all members can decode cuts.
     ///
     /// # Errors
-    /// A state cannot be read.
+    /// Fails if a replica's state cannot be read.
     pub(crate) fn knows_cuts(&self) -> Result<bool, HoldError> {
         for local in self.router.locals() {
             if query::last_cut(&*local.reader).map_err(HoldError::new)? > 0 {
@@ -160,17 +159,17 @@ impl Holds {
         Ok(false)
     }
 
-    /// Holds a view of this node's replica of a shard from before the cut.
+    /// Holds a view of the local replica of `shard` from before the cut.
     async fn hold(self: &Arc<Self>, backup: u64, shard: ShardId) -> Result<(), HoldError> {
-        // Says whether the replica takes part.
+        // The read fails unless the replica is an active member of its group.
         let read = self.router.read(shard, false).await;
         read.map_err(HoldError::new)?;
         let local = self.router.local(shard);
-        let local = local.ok_or_else(|| HoldError::new("no replica is here"))?;
+        let local = local.ok_or_else(|| HoldError::new("this node has no replica of the shard"))?;
         let view = view(&local.group, &local.reader).await?;
         let cut = query::last_cut(&*view).map_err(HoldError::new)?;
         if cut >= backup {
-            return Err(HoldError::new("another backup has begun since"));
+            return Err(HoldError::new("a newer backup has started"));
         }
         let group = group_of(shard);
         self.insert(
@@ -181,15 +180,15 @@ impl Holds {
         Ok(())
     }
 
-    /// Adds to what is held of a shard the entries up to the cut, once they are applied here.
+    /// Waits until the cut is applied locally, then adds the entries up to it to the shard's section.
     async fn hold_tail(&self, backup: u64, shard: ShardId) -> Result<(), HoldError> {
         let section = self.section(backup, group_of(shard))?;
         let local = self.router.local(shard);
-        let local = local.ok_or_else(|| HoldError::new("no replica is here any more"))?;
+        let local = local.ok_or_else(|| HoldError::new("this node no longer has a replica of the shard"))?;
         let mut applied = local.group.host().watch_applied();
         let reader = Arc::clone(&local.reader);
         let made = applied.wait_for(|_| query::last_cut(&*reader).is_ok_and(|cut| cut >= backup));
-        let late = |_| HoldError::new(format!("shard {shard} has not made the cut here in time"));
+        let late = |_| HoldError::new(format!("timed out waiting for shard {shard} to apply the cut"));
         let made = tokio::time::timeout(TAIL_PATIENCE, made).await;
         made.map_err(late)?.map_err(HoldError::new)?;
         let end = units(local.group.host().last_applied());
@@ -205,22 +204,22 @@ impl Holds {
         read.await.map_err(HoldError::new)?
     }
 
-    /// Holds a view of the system group, once it is of that version of its state or a later one.
+    /// Waits until the system state has reached `version`, then holds a view of it.
     ///
     /// # Errors
-    /// Not in time, or it cannot be read.
+    /// Fails on a timeout or if the state cannot be read.
     pub(crate) async fn hold_system(
         self: &Arc<Self>,
         backup: u64,
         version: u64,
     ) -> Result<(), HoldError> {
         let mut states = self.router.states.clone();
-        let late = |_| HoldError::new("the system group's state is late on this node");
+        let late = |_| HoldError::new("timed out waiting for this node's system state to catch up");
         let known = states.wait_for(|state| state.version >= version);
         let known = tokio::time::timeout(TAIL_PATIENCE, known).await;
         drop(known.map_err(late)?.map_err(HoldError::new)?);
         let system = self.router.system();
-        let system = system.ok_or_else(|| HoldError::new("the system group does not run here"))?;
+        let system = system.ok_or_else(|| HoldError::new("the system group is not running on this node"))?;
         let host = system.group.host();
         let flushed = host.with(|machine| {
             let store = machine.store();
@@ -247,7 +246,7 @@ impl Holds {
     }
 }
 
-/// A view of what is durable; makes something durable where nothing is.
+/// Returns a view of the durable state, flushing first if nothing is durable yet.
 async fn view(
     group: &Group,
     reader: &Arc<dyn StateReader>,
@@ -263,13 +262,13 @@ async fn view(
 
 async fn take_view(reader: &Arc<dyn StateReader>) -> Result<Arc<dyn StoreView>, HoldError> {
     let reader = Arc::clone(reader);
-    // It may wait for the disk.
+    // Taking a view may block on the disk.
     let taken = blocking::run(move || reader.view()).await;
     let taken = taken.map_err(HoldError::new)?.map_err(HoldError::new)?;
     Ok(Arc::from(taken))
 }
 
-/// The commands' entries after the unit `begin` up to the one that makes the cut, each with its unit. Blocks.
+/// Reads the command entries after unit `begin`, up to and including the cut, each with its unit. Blocks.
 fn tail(
     (log, payloads): (&Log, &PayloadStore),
     (group, begin, end): (GroupId, u64, u64),
@@ -283,7 +282,7 @@ fn tail(
         let read = log.read(number, next, end, READ_BYTES);
         let read = read.map_err(HoldError::new)?;
         if read.first().map(|(index, _)| *index) != Some(next) {
-            return Err(HoldError::new("the log was cut while the backup began"));
+            return Err(HoldError::new("the log was compacted while the backup was starting"));
         }
         for (index, bytes) in read {
             next = index + 1;
@@ -299,20 +298,20 @@ fn tail(
             }
         }
     }
-    Err(HoldError::new("the log does not hold the cut"))
+    Err(HoldError::new("the log does not contain the cut"))
 }
 
-/// The whole of an entry, also where it names its commands: what was applied here has its payload here.
+/// Returns an entry with its external payload inlined. The payload of an applied entry is always stored locally.
 fn whole(payloads: &PayloadStore, data: Bytes) -> Result<Bytes, HoldError> {
     let Some((reference, stamp)) = Reference::read(&data) else {
         return Ok(data);
     };
     let payload = payloads.get(reference).map_err(HoldError::new)?;
-    let payload = payload.ok_or_else(|| HoldError::new("a large payload of the log is gone"))?;
+    let payload = payload.ok_or_else(|| HoldError::new("a payload that the log refers to is missing"))?;
     Ok(Bytes::from([stamp, &payload].concat()))
 }
 
-/// Whether an entry makes a cut of that number or a later one.
+/// Returns whether `entry` contains the cut `cut` or a later one.
 fn makes(entry: &[u8], cut: u64) -> Result<bool, HoldError> {
     let entry = Entry::decode(entry).map_err(HoldError::new)?;
     let makes = |command: &Command| matches!(command, Command::Cut(number) if *number >= cut);
@@ -332,7 +331,7 @@ mod tests {
         let commands = vec![7; 10_000];
         let reference = Reference::of(&commands);
         let entry = reference.entry(b"stamp");
-        assert!(whole(&store, entry.clone()).is_err(), "it is not there");
+        assert!(whole(&store, entry.clone()).is_err(), "the payload is not stored yet");
         store.put(reference, &commands).unwrap();
         let found = whole(&store, entry).unwrap();
         assert_eq!(found, [b"stamp".as_slice(), &commands].concat());

@@ -1,7 +1,7 @@
-//! Makes a backup: holds, cuts, and then the bytes of the file, in order. The gateway of the node that was asked
-//! comes before it, the holds of this and other nodes after it. Guarantees: every view is from before the cut, the
-//! cut is begun by nobody else, and the system group's state is from after it; so no shard knows more than that one;
-//! what was not given to its end can be gone on with for a while. Left to others: where the bytes go (`node`).
+//! Coordinates a backup: creates holds, commits the cut, and streams the file.
+//!
+//! Every shard view predates the cut, and the system group's view follows it, so no shard refers to system state that
+//! the backup lacks. Each backup has a unique cut number. An interrupted download can be resumed for a limited time.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -23,56 +23,56 @@ use crate::routing::Router;
 use crate::rpc::{self, Request, Response};
 use crate::types::{HoldRequest, NodeId, SYSTEM, Step, group_of};
 
-/// How often a backup is begun anew where a lead changed, or a log was cut, while it began.
+/// The number of attempts to start a backup. A leader change or a log compaction can fail an attempt.
 const ATTEMPTS: usize = 5;
 const PAUSE: Duration = Duration::from_millis(300);
-/// How long a shard may take to make the cut, and a node to answer.
+/// The timeout for committing the cut and for each request to a node.
 const DEADLINE: Duration = Duration::from_secs(15);
-/// How long a node may take to say that it knows of backups.
+/// The timeout for checking that a node supports backups.
 const KNOWS_DEADLINE: Duration = Duration::from_secs(3);
-/// How often other nodes are told to hold on.
+/// The interval at which holds are renewed.
 const KEEP_EVERY: Duration = Duration::from_secs(15);
 
-/// A backup whose cut is made, and whose bytes are read one after the other.
+/// A backup whose cut is committed and whose bytes can be read sequentially.
 pub struct Backup {
     backups: Backups,
     head: Head,
     /// The groups of the file, in order, each with the node that holds it.
     parts: Vec<(GroupId, NodeId)>,
-    /// The one that is read or will be next, and how much of it was read.
+    /// The index of the current part and the offset within it.
     reading: (usize, u64),
     holders: BTreeSet<NodeId>,
     kept: Instant,
-    /// What was given of the file.
+    /// The length and hash of the bytes returned so far.
     given: Beginning,
     stage: Stage,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Stage {
-    /// It came to nothing, or has not come to anything yet.
+    /// The backup has not started successfully.
     Failed,
     Begin,
     Groups,
     Done,
 }
 
-/// What makes backups on this node. Clones are the same.
+/// The backup coordinator of this node. Clones share state.
 #[derive(Clone)]
 pub(crate) struct Backups {
     pub(crate) router: Arc<Router>,
-    /// What is held here, also for other nodes.
+    /// The local holds, including those for other coordinators.
     pub(crate) holds: Arc<Holds>,
     pub(crate) clock: Arc<dyn Clock>,
 }
 
 impl Backups {
-    /// Makes the cut of a backup through all shards, and holds their states from before it.
+    /// Holds a view of every shard and then commits the cut in all of them.
     ///
     /// # Errors
-    /// A shard has no leader, or something changed again and again while it began.
+    /// Fails if a shard has no leader or all attempts fail.
     pub(crate) async fn begin(&self, program: &str) -> Result<Backup, HoldError> {
-        let mut result = Err(HoldError::new("it was not tried"));
+        let mut result = Err(HoldError::new("the backup was not attempted"));
         for attempt in 0..ATTEMPTS {
             if attempt > 0 {
                 tokio::time::sleep(PAUSE).await;
@@ -80,22 +80,22 @@ impl Backups {
             result = self.try_backup(program).await;
             match &result {
                 Ok(_) => return result,
-                Err(error) => tracing::warn!(%error, attempt, "a backup is begun anew"),
+                Err(error) => tracing::warn!(%error, attempt, "failed to start a backup"),
             }
         }
         result
     }
 
-    /// Goes on with a backup that this node began, where a group's part begins: at that byte of the file.
+    /// Resumes a backup that this node started. `offset` must be the start of a group's section.
     ///
     /// # Errors
-    /// Nothing is held of it any more, or no part begins there.
+    /// Fails if the backup is no longer held or no section starts at `offset`.
     pub(crate) fn resume(&self, cut: u64, offset: u64) -> Result<Backup, HoldError> {
         let found = self.holds.unfinished.at(cut, offset);
         let (one, number) = found.ok_or_else(|| {
             HoldError::new(format!(
-                "this node cannot go on with backup {cut} at byte {offset}: it was released, was not read for too \
-                 long, or another node made it"
+                "cannot resume backup {cut} at byte {offset}: it was released, has expired, or was started by \
+                 another node"
             ))
         })?;
         Ok(Backup {
@@ -110,7 +110,7 @@ impl Backups {
         })
     }
 
-    /// Lets go what is held for a backup of this node, which is whole where it was wanted. False where nothing is held.
+    /// Releases the holds of a backup that this node coordinates. Returns false if the backup is unknown.
     pub(crate) fn release(&self, cut: u64) -> bool {
         let Some(groups) = self.holds.unfinished.finished(cut) else {
             return false;
@@ -120,7 +120,7 @@ impl Backups {
     }
 
     fn let_go(&self, backup: u64, holders: &BTreeSet<NodeId>) {
-        // Without a runtime the process ends, and what it holds with it.
+        // Without a runtime the process is exiting, and the holds will expire.
         let Ok(runtime) = tokio::runtime::Handle::try_current() else {
             return;
         };
@@ -130,14 +130,14 @@ impl Backups {
                 let step = Step::Release;
                 let released = backups.ask_holder(node, HoldRequest { backup, step }).await;
                 if let Err(error) = released {
-                    tracing::debug!(node, %error, "a node lets a backup go later by itself");
+                    tracing::debug!(node, %error, "failed to release a backup hold; it will expire");
                 }
             }
         }));
     }
 
     async fn try_backup(&self, program: &str) -> Result<Backup, HoldError> {
-        // Numbers of changes of the system group grow, and no other backup gets this one.
+        // System versions only increase, so this number is unique.
         let number = self.change_nothing().await?;
         let state = Arc::clone(&self.router.states.borrow());
         if !self.holds.knows_cuts()? {
@@ -146,7 +146,7 @@ impl Backups {
         let mut backup = Backup {
             head: self.head(number, program)?,
             backups: self.clone(),
-            // Until it is known who holds something; all let go where it comes to nothing.
+            // The holders are not known yet, so a failure releases the backup on all members.
             holders: state.members.keys().map(|node| node.0).collect(),
             parts: Vec::new(),
             reading: (0, 0),
@@ -170,15 +170,14 @@ impl Backups {
         Ok(backup)
     }
 
-    /// Asks every member whether its program knows of backups. From the first cut on the logs have commands that an
-    /// older program cannot read, and who comes back with one could not go on.
+    /// Checks that every member supports backups. An older version cannot decode a log that contains a cut.
     async fn check_readers(&self, backup: u64, state: &SystemState) -> Result<(), HoldError> {
         let others = state.members.values();
         let others = others.filter(|member| member.id.0 != self.router.endpoint.local);
         let answers = others.map(|member| async move {
             let (endpoint, step) = (&self.router.endpoint, Step::Keep);
             let request = Request::Hold(HoldRequest { backup, step });
-            // That it holds nothing is an answer too.
+            // Any response proves support, even an error about an unknown backup.
             let answer = rpc::ask(endpoint, member.id.0, &request, KNOWS_DEADLINE).await;
             answer.is_err().then(|| member.name.clone())
         });
@@ -188,12 +187,13 @@ impl Backups {
         }
         let silent = silent.join(", ");
         Err(HoldError::new(format!(
-            "the first backup of a cluster writes what older programs cannot read, and has to know that no member runs \
-             one; {silent} did not answer: start it with the program of the others, or remove it from the cluster"
+            "the first backup of a cluster writes log entries that older Troupe versions cannot read, so every \
+             member must confirm its version; {silent} did not respond: start it with the same version as the \
+             others, or remove it from the cluster"
         )))
     }
 
-    /// The cut, the entries up to it, and the system group's state after it.
+    /// Commits the cut, then holds the entries up to it and the system state after it.
     async fn cut(&self, backup: u64, held: &[(ShardId, NodeId)]) -> Result<(), HoldError> {
         try_join_all(held.iter().map(|(shard, _)| self.cut_shard(backup, *shard))).await?;
         let tails = held.iter().map(|(shard, node)| {
@@ -205,13 +205,13 @@ impl Backups {
         self.holds.hold_system(backup, version).await
     }
 
-    /// The number of a change of the system group that changes nothing.
+    /// Commits a no-op in the system group and returns the resulting version.
     async fn change_nothing(&self) -> Result<u64, HoldError> {
         let version = self.router.system_version(DEADLINE).await;
         version.map_err(HoldError::new)
     }
 
-    /// Has a node hold a shard: this one where it has a replica, else the one that leads it.
+    /// Creates a hold for `shard`, on this node if it has a replica and otherwise on the leader.
     async fn hold(&self, backup: u64, shard: ShardId) -> Result<(ShardId, NodeId), HoldError> {
         let node = match self.router.local(shard).is_some() {
             true => Some(self.router.endpoint.local),
@@ -229,7 +229,7 @@ impl Backups {
         match outcomes.map_err(HoldError::new)?.as_slice() {
             [Outcome::Cut(_)] => Ok(()),
             [Outcome::Refused(refusal)] => Err(HoldError::new(&refusal.message)),
-            other => Err(HoldError::new(format!("shard {shard} said {other:?}"))),
+            other => Err(HoldError::new(format!("unexpected outcome from shard {shard}: {other:?}"))),
         }
     }
 
@@ -242,7 +242,7 @@ impl Backups {
         match asked.map_err(HoldError::new)? {
             Response::Held(bytes) => Ok(bytes),
             Response::Failed(ProposeError::Unavailable { reason }) => Err(HoldError::new(reason)),
-            other => Err(HoldError::new(format!("node {node:016x} said {other:?}"))),
+            other => Err(HoldError::new(format!("unexpected response from node {node:016x}: {other:?}"))),
         }
     }
 
@@ -251,7 +251,7 @@ impl Backups {
         Ok(Head {
             cluster: state
                 .cluster
-                .ok_or_else(|| HoldError::new("there is no cluster yet"))?,
+                .ok_or_else(|| HoldError::new("the cluster has not been formed yet"))?,
             name: state.name.clone(),
             shard_count: state.shard_count,
             cut,
@@ -262,16 +262,16 @@ impl Backups {
 }
 
 impl Backup {
-    /// What it is of.
+    /// Returns the backup's header.
     #[must_use]
     pub fn head(&self) -> &Head {
         &self.head
     }
 
-    /// The next bytes of the file; none after its end.
+    /// Returns the next bytes of the file, or `None` at the end.
     ///
     /// # Errors
-    /// A node that holds a part of it is gone.
+    /// Fails if a node that holds a section is unreachable.
     pub fn read(&mut self) -> BoxFuture<'_, Result<Option<Bytes>, HoldError>> {
         Box::pin(self.read_next())
     }
@@ -323,7 +323,7 @@ impl Backup {
         }
     }
 
-    /// Tells all that hold something to hold on, now and then: the last of them are read late.
+    /// Periodically renews all holds, so that the last sections do not expire before they are read.
     async fn keep(&mut self) -> Result<(), HoldError> {
         if self.kept.elapsed() > KEEP_EVERY {
             self.kept = Instant::now();
@@ -334,7 +334,7 @@ impl Backup {
         Ok(())
     }
 
-    /// Asks again where an answer may be lost: a step may be done twice.
+    /// Sends a step to a holder and retries once. Steps are idempotent.
     async fn ask(&self, node: NodeId, step: Step) -> Result<Bytes, HoldError> {
         let request = HoldRequest {
             backup: self.head.cut,
@@ -351,7 +351,7 @@ impl Drop for Backup {
     fn drop(&mut self) {
         match self.stage {
             Stage::Failed => self.backups.let_go(self.head.cut, &self.holders),
-            // Whoever lost it may go on, also where the last bytes were lost.
+            // Keep the holds: the client may resume, even if only the last bytes were lost.
             Stage::Begin | Stage::Groups | Stage::Done => {
                 self.backups.holds.unfinished.used(self.head.cut);
             }

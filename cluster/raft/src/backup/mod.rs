@@ -1,8 +1,7 @@
-//! Backups: the state of all groups at one cut, in one file, and a new cluster from it. The gateway of a node asks
-//! for holds and reads them; `restore` takes the file apart on an empty data folder. Guarantees: of each group the
-//! file has a state from before the cut and the log's entries from there to the cut, so that making a backup stops
-//! nobody; a file that is damaged or ends early is never taken for whole. Left to others: choosing the replicas
-//! that are read (`node`), where cuts are and that they fit together (`cluster`).
+//! Writes the state of all groups at one consistent cut to a file, and restores a cluster from such a file.
+//!
+//! For each shard, the file contains a state from before the cut and the log entries from there to the cut, so taking a
+//! backup does not pause the cluster. A corrupt or truncated file is always detected.
 
 pub mod format;
 mod hold;

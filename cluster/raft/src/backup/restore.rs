@@ -1,8 +1,8 @@
-//! A new cluster of one node from a backup, on an empty data folder. The command comes before it, the start of a
-//! node on that folder after it, which goes on like any node; others join as usual. Guarantees: each shard has the
-//! state of the cut and the programs and names that the system group knows; all are in new lives, so what is under
-//! way between them is delivered once, and nothing of the old cluster is heard. Left to others: that nobody starts
-//! on a folder that is not complete (`node`), meeting (the shards' drivers).
+//! Restores a backup into an empty data directory as a new single-node cluster.
+//!
+//! Each shard gets its state at the cut, plus any programs and names from the system group that it lacks. All groups
+//! start new incarnations, so messages in flight between shards are delivered once and messages from the old cluster
+//! are ignored. The caller must prevent a node from starting on a partially restored directory.
 
 use std::io::Read;
 use std::sync::Arc;
@@ -27,87 +27,87 @@ use crate::records::incarnations::{Incarnations, IncarnationsError};
 use crate::state_machine::host;
 use crate::types::{LogId, NodeInfo, SYSTEM};
 
-/// Why nothing was restored.
+/// An error from restoring a backup.
 #[derive(Debug, thiserror::Error)]
 pub enum RestoreError {
-    /// The file.
+    /// The file is invalid.
     #[error(transparent)]
     Format(#[from] FormatError),
-    /// The store.
+    /// The state store failed.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The state of a shard.
+    /// A shard's state is invalid.
     #[error(transparent)]
     Shard(#[from] ShardError),
-    /// The state of the system group.
+    /// The system group's state is invalid.
     #[error(transparent)]
     System(#[from] SystemError),
-    /// What raft keeps in a state.
+    /// The raft metadata cannot be written to a store.
     #[error(transparent)]
     Machine(#[from] MachineError),
-    /// What a shard lacks cannot be read.
+    /// The programs and names that a shard lacks cannot be read.
     #[error(transparent)]
     Lack(#[from] cluster::shard::LackError),
-    /// The log.
+    /// The log failed.
     #[error(transparent)]
     Log(#[from] LogError),
-    /// The log, where raft's storage reports it.
-    #[error("the log cannot be written: {0}")]
+    /// The initial membership cannot be written to the log.
+    #[error("cannot write the log: {0}")]
     Claim(std::io::Error),
-    /// The node's identity.
+    /// The node's identity cannot be saved.
     #[error(transparent)]
     Identity(#[from] IdentityError),
-    /// The incarnations of its groups.
+    /// The incarnation file cannot be read or written.
     #[error(transparent)]
     Incarnations(#[from] IncarnationsError),
-    /// The file is whole, but its content does not fit together.
-    #[error("E-backup-damaged: the backup does not fit together: {0}")]
+    /// The file passes its checksums, but its content is inconsistent.
+    #[error("E-backup-damaged: the backup is inconsistent: {0}")]
     Content(String),
 }
 
-/// The folders and the engine of the node to be.
+/// The storage and services of the node being restored.
 #[derive(Clone)]
 pub struct RestorePorts {
-    /// The folder of its identity.
+    /// The identity directory.
     pub identity_disk: Arc<dyn Disk>,
-    /// The folder of its log.
+    /// The log directory.
     pub log_disk: Arc<dyn Disk>,
-    /// Its state stores.
+    /// The state stores.
     pub stores: Arc<dyn StoreProvider>,
-    /// What runs turns.
+    /// The engine that runs turns.
     pub engine: Arc<dyn Engine>,
-    /// For new ids.
+    /// The source of new ids.
     pub entropy: Arc<dyn Entropy>,
-    /// For the log.
+    /// The clock that stamps the log.
     pub clock: Arc<dyn Clock>,
 }
 
-/// What the new cluster is to be.
+/// The parameters of the restored cluster.
 #[derive(Debug, Clone)]
 pub struct NewCluster {
-    /// Its name; that of the old one without.
+    /// The cluster name. Defaults to the name in the backup.
     pub name: Option<String>,
-    /// Its first node.
+    /// The first node.
     pub info: NodeInfo,
-    /// Bounds of the log.
+    /// The log limits.
     pub log_limits: LogLimits,
 }
 
-/// What was made.
+/// The result of a restore.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Restored {
     /// The id of the new cluster.
     pub cluster: ClusterId,
-    /// Its name.
+    /// The name of the new cluster.
     pub name: String,
-    /// What it was made from.
+    /// The header of the backup.
     pub from: Head,
 }
 
-/// Makes a cluster from a file. The folders must hold nothing. `progress` is told of the bytes that were read.
+/// Restores a cluster into empty directories. `progress` receives the number of bytes read so far.
 ///
 /// # Errors
-/// As in `RestoreError`; the folders hold a part of a cluster then, which nothing must start from.
+/// See [`RestoreError`]. After an error the directories contain partial data, and no node may start from them.
 pub async fn restore<R: Read>(
     from: R,
     new: NewCluster,
@@ -132,7 +132,7 @@ pub async fn restore<R: Read>(
         progress,
     };
     let Some(Record::Head(head)) = source.next()? else {
-        return Err(content("it has no head"));
+        return Err(content("the header is missing"));
     };
     let name = new.name.clone().unwrap_or_else(|| head.name.clone());
     let making = Making {
@@ -163,7 +163,7 @@ fn content(reason: &str) -> RestoreError {
     RestoreError::Content(reason.to_owned())
 }
 
-/// What groups are made with.
+/// The context shared by all groups being restored.
 struct Making<'a> {
     ports: &'a RestorePorts,
     lives: Incarnations,
@@ -183,10 +183,10 @@ impl Making<'_> {
         let (store, _, unit) = self.take(source, SYSTEM)?;
         let mut system = System::open(store)?;
         if source.entries()?.is_some() {
-            return Err(content("the system group has entries"));
+            return Err(content("the system group has log entries"));
         }
         if system.state().shards.len() != self.head.shard_count as usize {
-            return Err(content("its head names another number of shards"));
+            return Err(content("the shard count in the header differs from the shard map"));
         }
         system.restore(&cluster::system::Restored {
             cluster: self.cluster,
@@ -223,7 +223,7 @@ impl Making<'_> {
         while let Some(entries) = source.entries()? {
             for (number, bytes) in entries {
                 if is_cut || number <= unit {
-                    return Err(content("a shard has an entry that does not belong there"));
+                    return Err(content("a shard has an unexpected log entry"));
                 }
                 let entry = Entry::decode(&bytes);
                 let entry = entry.map_err(|error| content(&error.to_string()))?;
@@ -238,12 +238,12 @@ impl Making<'_> {
         core.adopt(self.cluster);
         self.complete(&mut core, unit + 1, system)?;
         let assignment = system.state().shards.get(&shard);
-        let assignment = assignment.ok_or_else(|| content("a shard has no place"))?;
+        let assignment = assignment.ok_or_else(|| content("a shard is missing from the shard map"))?;
         self.close(group, core.store_mut(), unit + 1).await?;
         Ok(self.lives.note(group, assignment.incarnation)?)
     }
 
-    /// Brings programs and names to a shard that a deploy had not reached.
+    /// Applies the programs and names that a deploy had not yet delivered to the shard at the cut.
     fn complete(&self, core: &mut Shard, unit: u64, system: &System) -> Result<(), RestoreError> {
         let commands = core.lacks(system)?;
         if commands.is_empty() {
@@ -264,7 +264,7 @@ impl Making<'_> {
         Ok(())
     }
 
-    /// Takes the pairs of a group into its store.
+    /// Loads a group's pairs into its store.
     fn take<R: Read, P: FnMut(u64)>(
         &self,
         source: &mut Source<R, P>,
@@ -290,7 +290,7 @@ impl Making<'_> {
         Ok((store, life, unit))
     }
 
-    /// Closes the last unit of a group, and gives it a log that begins there, with this node as its only member.
+    /// Commits a group's last unit and creates a log that starts there, with this node as the only member.
     async fn close(
         &self,
         group: GroupId,
@@ -310,7 +310,7 @@ impl Making<'_> {
     async fn purge(&self, group: log::GroupId, last: LogId) -> Result<(), RestoreError> {
         let (tell, flushed) = oneshot::channel();
         let done = Box::new(move |outcome| {
-            // It is waited for, below.
+            // The receiver is awaited below.
             let _ = tell.send(outcome);
         });
         let marker = encode_log_id(&last);
@@ -319,7 +319,7 @@ impl Making<'_> {
     }
 }
 
-/// The records of a file, one of which can be put back.
+/// A record stream with one record of lookahead.
 struct Source<R, P> {
     reader: Reader<R>,
     put_back: Option<Record>,
@@ -336,17 +336,17 @@ impl<R: Read, P: FnMut(u64)> Source<R, P> {
         Ok(record)
     }
 
-    /// The next entries of the group; none at its end, which is taken.
+    /// Returns the group's next entries, or `None` after consuming its end record.
     fn entries(&mut self) -> Result<Option<Vec<(u64, Bytes)>>, RestoreError> {
         match self.next()? {
             Some(Record::Entries(entries)) => Ok(Some(entries)),
             Some(Record::GroupEnd { .. }) => Ok(None),
-            _ => Err(content("a group has no end")),
+            _ => Err(content("a group has no end record")),
         }
     }
 }
 
-/// The pairs of one group.
+/// An iterator over the pairs of one group.
 struct Pairs<'a, R, P> {
     source: &'a mut Source<R, P>,
     page: std::vec::IntoIter<Pair>,

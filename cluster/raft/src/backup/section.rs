@@ -1,8 +1,7 @@
-//! One group's part of a backup, as bytes that are asked for from the first to the last. A hold makes it; the node
-//! that writes the file reads it, perhaps from another node, so that the same bytes may be asked for twice; and all of
-//! it again, where whoever wrote the file got only a part.
-//! Guarantees: no more than one frame is in memory, beside the entries of a log's short tail; its end says how much
-//! it held. Left to others: whether the entries reach the cut (`hold`).
+//! Serializes one group's section of a backup on demand.
+//!
+//! Reads are sequential. A reader may repeat a read after a lost response, or restart at offset 0 after an interrupted
+//! download. Only one frame and the short log tail are held in memory.
 
 use std::sync::Arc;
 
@@ -12,19 +11,19 @@ use transport::Incarnation;
 
 use super::format::{Record, frame};
 
-/// Bytes of pairs or entries in one frame, unless one alone has more.
+/// The target size of a frame. A single larger pair or entry exceeds it.
 const FRAME_BYTES: usize = 256 << 10;
-/// Bytes that one read gives at most: what goes into one message of the bus.
+/// The maximum size of one read, chosen to fit in one bus message.
 const READ_BYTES_MAX: usize = 512 << 10;
 
-/// Why a section cannot be read.
+/// An error from reading a section.
 #[derive(Debug, thiserror::Error)]
 pub enum SectionError {
-    /// The store reports it.
-    #[error("the state cannot be read: {0}")]
+    /// The state store failed.
+    #[error("cannot read the state: {0}")]
     Store(#[from] cluster::store::StoreError),
-    /// Only what follows the last bytes, those themselves, and all from the beginning can be had.
-    #[error("byte {0} of a section is not at hand any more")]
+    /// The offset is not 0, in the current frame, or directly after it.
+    #[error("byte {0} of the backup section is not available")]
     Offset(u64),
 }
 
@@ -37,12 +36,12 @@ enum Next {
     Nothing,
 }
 
-/// What is held of a group.
+/// The held data of one group and the read position in it.
 pub(super) struct Section {
     group: u32,
     life: Incarnation,
     view: Arc<dyn StoreView>,
-    /// Those after the view, each with its unit.
+    /// The log entries after the view, each with its unit.
     pub(super) entries: Vec<(u64, Bytes)>,
     next: Next,
     after: Option<Bytes>,
@@ -72,7 +71,6 @@ impl Section {
         &*self.view
     }
 
-    /// Begins anew.
     fn rewind(&mut self) {
         self.next = Next::Begin;
         self.after = None;
@@ -80,7 +78,7 @@ impl Section {
         (self.window, self.window_begin) = (Bytes::new(), 0);
     }
 
-    /// The bytes from `offset` on, some of them; none at the end. Blocks.
+    /// Returns some bytes starting at `offset`, or no bytes at the end. Blocks.
     pub(super) fn read(&mut self, offset: u64) -> Result<Bytes, SectionError> {
         if offset < self.window_begin && offset == 0 {
             self.rewind();

@@ -1,7 +1,7 @@
-//! Backups of which not all has arrived, so that whoever lost the connection goes on where a group began. The
-//! reading of a backup (`making`) notes how far it is; the gateway that is asked to go on looks here. Guarantees: what
-//! follows is exactly what would have followed. Left to others: that the nodes still hold the parts (`hold`), which they
-//! do as long as these notes are kept.
+//! Tracks the progress of backups so that an interrupted download can resume at the start of a group's section.
+//!
+//! A resumed download is byte-identical to an uninterrupted one. These records and the holds expire after the same
+//! time.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -13,30 +13,30 @@ use tokio::time::Instant;
 use super::format::Head;
 use crate::types::NodeId;
 
-/// How long it is kept, and what is held for it, where nobody asks for it.
+/// How long an unused backup and its holds are retained.
 pub(super) const KEPT: Duration = Duration::from_secs(300);
 
-/// Where a group's part of the file begins.
+/// A position in the file at which a download can resume.
 #[derive(Clone)]
 pub(super) struct Beginning {
-    /// Bytes of the file before it.
+    /// The offset in the file.
     pub(super) offset: u64,
-    /// Their hash, unfinished.
+    /// The hash state of all preceding bytes.
     pub(super) hasher: blake3::Hasher,
 }
 
-/// What is needed to go on with a backup.
+/// The state needed to resume a backup.
 #[derive(Clone)]
 pub(super) struct Unfinished {
     pub(super) head: Head,
     /// All groups of the file in order, each with the node that holds it.
     pub(super) groups: Vec<(GroupId, NodeId)>,
-    /// Of those that were begun.
+    /// The resume point of each group reached so far.
     pub(super) begun: Vec<Beginning>,
     used: Instant,
 }
 
-/// The backups that this node reads or has stopped reading.
+/// The backups that this node coordinates and has not released.
 #[derive(Default)]
 pub(super) struct UnfinishedBackups(Mutex<BTreeMap<u64, Unfinished>>);
 
@@ -47,7 +47,7 @@ impl UnfinishedBackups {
         notes
     }
 
-    /// Notes a backup of which nothing has been given.
+    /// Registers a new backup.
     pub(super) fn begin(&self, head: &Head, groups: &[(GroupId, NodeId)]) {
         let unfinished = Unfinished {
             head: head.clone(),
@@ -58,7 +58,7 @@ impl UnfinishedBackups {
         self.notes().insert(head.cut, unfinished);
     }
 
-    /// Notes where group `number` of the file begins.
+    /// Records where the section with index `number` starts.
     pub(super) fn reached(&self, cut: u64, number: usize, at: &Beginning) {
         if let Some(one) = self.notes().get_mut(&cut)
             && one.begun.len() == number
@@ -67,19 +67,19 @@ impl UnfinishedBackups {
         }
     }
 
-    /// Says that somebody reads it.
+    /// Resets the backup's expiry time.
     pub(super) fn used(&self, cut: u64) {
         if let Some(one) = self.notes().get_mut(&cut) {
             one.used = Instant::now();
         }
     }
 
-    /// Forgets a backup; gives its groups, each with the node that holds it.
+    /// Removes a backup and returns its groups, each with the node that holds it.
     pub(super) fn finished(&self, cut: u64) -> Option<Vec<(GroupId, NodeId)>> {
         self.notes().remove(&cut).map(|one| one.groups)
     }
 
-    /// What is known of a backup, and the number of its group that begins at that byte of the file.
+    /// Returns a backup and the index of the section that starts at `offset`.
     pub(super) fn at(&self, cut: u64, offset: u64) -> Option<(Unfinished, usize)> {
         let notes = self.notes();
         let one = notes.get(&cut)?;

@@ -1,18 +1,17 @@
-//! What a node knows of the wall clocks of the others, and how far off its own is. Reports of other
-//! nodes come before it, `NodeTime` after it. Guarantees: pure; the travel time of a report makes a
-//! clock look late by at most the quickest recent report's; a minority of wrong clocks does not move
-//! the median. Left to others: reading clocks, and what follows from a wrong one.
+//! Estimates the wall clocks of other nodes from their heartbeats, and computes the median.
+//!
+//! Network delay makes a clock appear late by at most the delay of its fastest recent report. A minority of wrong
+//! clocks cannot move the median.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use super::slew::Nanos;
 use crate::types::NodeId;
 
-/// Reports of a node that are kept. The quickest of them counts.
+/// The number of samples retained per node. The one with the least delay is used.
 const SAMPLES: usize = 8;
 
-/// Wall clock minus this node's monotonic clock. Both count nanoseconds, so it does not change
-/// while neither clock is set, and the own wall clock has no part in it.
+/// A wall clock minus this node's monotonic clock, in nanoseconds. It is constant unless that wall clock is adjusted.
 pub type Offset = i128;
 
 #[derive(Debug, Clone, Copy)]
@@ -21,26 +20,26 @@ struct Sample {
     heard: Nanos,
 }
 
-/// The clocks of other nodes.
+/// Recent clock samples of other nodes.
 #[derive(Debug, Default)]
 pub struct PeerClocks {
     samples: BTreeMap<NodeId, VecDeque<Sample>>,
 }
 
-/// The offset of a wall clock.
+/// Returns the offset of a wall clock reading.
 #[must_use]
 pub fn offset(wall: Nanos, monotonic: Nanos) -> Offset {
     Offset::from(wall) - Offset::from(monotonic)
 }
 
-/// The wall time of an offset.
+/// Converts an offset back to wall time.
 #[must_use]
 pub fn wall(offset: Offset, monotonic: Nanos) -> Nanos {
     Nanos::try_from((offset + Offset::from(monotonic)).max(0)).unwrap_or(Nanos::MAX)
 }
 
 impl PeerClocks {
-    /// A node said that its clock shows `wall`, and that was heard at `monotonic`.
+    /// Records that `node` reported the time `wall`, received at `monotonic`.
     pub fn heard(&mut self, node: NodeId, wall: Nanos, monotonic: Nanos) {
         let samples = self.samples.entry(node).or_default();
         samples.push_back(Sample {
@@ -52,8 +51,8 @@ impl PeerClocks {
         }
     }
 
-    /// The offsets of the nodes that were heard since then and that `counts` names. A report is
-    /// late by its travel time, never early, so the greatest offset is the closest.
+    /// Returns the offset of each node that reported since `since` and satisfies `counts`. Delay only lowers an offset,
+    /// so a node's greatest sample is its most accurate.
     pub fn offsets(&self, since: Nanos, counts: impl Fn(NodeId) -> bool) -> Vec<Offset> {
         let nodes = self.samples.iter().filter(|(node, _)| counts(**node));
         nodes
@@ -64,7 +63,7 @@ impl PeerClocks {
             .collect()
     }
 
-    /// Forgets nodes that were not heard since then.
+    /// Removes samples received before `before`.
     pub fn forget(&mut self, before: Nanos) {
         self.samples.retain(|_, samples| {
             samples.retain(|sample| sample.heard >= before);
@@ -73,8 +72,8 @@ impl PeerClocks {
     }
 }
 
-/// The median of the peers, this node among them; of two middle ones the earlier, so that time is
-/// rather late than early. With nobody else it is the own clock.
+/// Returns the median of `own` and `others`. For an even count it picks the earlier middle value, so that time runs
+/// late rather than early.
 #[must_use]
 pub fn median(own: Offset, mut others: Vec<Offset>) -> Offset {
     others.push(own);
@@ -111,7 +110,7 @@ mod tests {
     fn the_quickest_report_counts_and_old_ones_are_forgotten() {
         let mut clocks = PeerClocks::default();
         let all = |_: NodeId| true;
-        // The clock shows the monotonic time and an hour; reports travel 1 to 400 ms.
+        // The peer's clock is the monotonic time plus an hour; reports take 1 to 400 ms.
         let hour = 3_600 * SECOND;
         for (at, travelled) in [(1, 400), (2, 1), (3, 250)] {
             let sent = at * SECOND;

@@ -1,8 +1,7 @@
-//! Time as a node's groups stamp it. The node's clocks and the reports of other nodes come before
-//! it, the proposers and timers after it. Guarantees: a group's time never goes back and never
-//! stands still, over restarts and new leaders too; once other nodes were heard it is at most the
-//! setting ahead of the median of the peers; a node alone goes by its own clock. Left to others:
-//! giving up leads where the own clock is wrong (`health::clock`).
+//! Computes shard time, the timestamp that a leader puts on each log entry.
+//!
+//! Shard time never goes backwards or stops, even across restarts and leader changes. Once peers have reported, it is
+//! at most `clock_ahead_max_ms` ahead of the median of their clocks. A single node uses its own clock.
 
 pub mod clocks;
 pub mod slew;
@@ -18,24 +17,22 @@ use crate::types::NodeId;
 use clocks::{Offset, PeerClocks, median, offset, wall};
 use slew::{Base, Nanos};
 
-/// How long the bounds of trust are used before they are computed anew, so that a stamp costs the
-/// same with any number of nodes.
+/// How long the bounds are cached, so that the cost of a timestamp is independent of the cluster size.
 const BOUNDS_LAST: Nanos = 50_000_000;
 
-/// How long after its start a member of a cluster waits for a word of another before it goes by its
-/// own clock.
+/// How long a starting node waits for a peer's report before it trusts its own clock.
 const ALONE_AFTER: Nanos = 5_000_000_000;
 
-/// Between which offsets a wall clock is believed.
+/// The range of offsets in which a wall clock is trusted.
 #[derive(Debug, Clone, Copy)]
 struct Bounds {
     computed: Nanos,
-    /// None while nothing was heard of others that there are.
+    /// `None` while the node is still waiting for the first report from a peer.
     trusted: Option<(Offset, Offset)>,
     median: Offset,
 }
 
-/// The clocks, as this node knows them. Shared by all of its groups.
+/// This node's view of the cluster's clocks, shared by all of its groups.
 pub struct NodeTime {
     clock: Arc<dyn Clock>,
     local: NodeId,
@@ -44,12 +41,12 @@ pub struct NodeTime {
     peers: Mutex<PeerClocks>,
     bounds: Mutex<Option<Bounds>>,
     states: OnceLock<watch::Receiver<Arc<SystemState>>>,
-    /// Whether this node found that its clock is not that of the others.
+    /// Whether the local clock is skewed beyond the limit.
     is_wrong: AtomicBool,
 }
 
 impl NodeTime {
-    /// The clocks of node `local`. A clock that was not heard for `silent_after` counts no more.
+    /// Creates the view of node `local`. A peer's clock is ignored after `silent_after` without a report.
     #[must_use]
     pub fn new(
         clock: Arc<dyn Clock>,
@@ -68,46 +65,45 @@ impl NodeTime {
         })
     }
 
-    /// Members and settings come from there from now on.
+    /// Sets the source of the member list and the settings.
     pub fn follow(&self, states: watch::Receiver<Arc<SystemState>>) {
-        // Set once, by the start of the node.
+        // Only node startup calls this, once.
         let _ = self.states.set(states);
     }
 
-    /// Whether this node's clock was found to be wrong.
+    /// Returns whether the local clock is skewed beyond the limit.
     #[must_use]
     pub fn is_wrong(&self) -> bool {
         self.is_wrong.load(Ordering::Relaxed)
     }
 
-    /// What was found of this node's clock.
     pub(crate) fn set_wrong(&self, is_wrong: bool) {
         self.is_wrong.store(is_wrong, Ordering::Relaxed);
     }
 
-    /// The wall clock of this node, to be told to others.
+    /// Returns the local wall clock, as reported to peers.
     #[must_use]
     pub fn wall(&self) -> Nanos {
         self.clock.unix_nanos()
     }
 
-    /// The wall clock as far as it is believed, in milliseconds: for stamps of messages, so that one
-    /// wrong clock does not carry all hybrid clocks away.
+    /// Returns the wall clock in milliseconds, clamped to the trusted range. Messages are stamped with it, so that one
+    /// wrong clock cannot advance every hybrid clock.
     #[must_use]
     pub fn believed_ms(&self) -> u64 {
         let target = self.target(self.clock.monotonic_nanos());
         target.unwrap_or_else(|| self.wall()) / 1_000_000
     }
 
-    /// Another node's clock showed this when it sent what was just received.
+    /// Records the wall clock in a report just received from `node`.
     pub fn heard(&self, node: NodeId, wall: Nanos) {
         if node != self.local {
             lock(&self.peers).heard(node, wall, self.clock.monotonic_nanos());
         }
     }
 
-    /// How far this node's clock is ahead of the median of the peers, and how far it may be. None
-    /// while it cannot be known.
+    /// Returns how far the local clock is ahead of the median, and the allowed skew. Returns `None` while waiting for
+    /// the first report.
     #[must_use]
     pub fn ahead(&self) -> Option<(Offset, Offset)> {
         let monotonic = self.clock.monotonic_nanos();
@@ -118,7 +114,7 @@ impl NodeTime {
             .map(|(low, high)| (own - bounds.median, (high - low) / 2))
     }
 
-    /// How far the clock of another node is ahead of the median, where it was heard lately.
+    /// Returns how far the clock of `node` is ahead of the median, if it reported recently.
     #[must_use]
     pub fn ahead_of(&self, node: NodeId) -> Option<Offset> {
         let monotonic = self.clock.monotonic_nanos();
@@ -128,7 +124,7 @@ impl NodeTime {
         own.first().map(|offset| offset - median)
     }
 
-    /// Where time should be: the wall clock, as far as it is believed.
+    /// Returns the wall clock clamped to the trusted range.
     fn target(&self, monotonic: Nanos) -> Option<Nanos> {
         let (low, high) = self.bounds(monotonic).trusted?;
         let own = offset(self.clock.unix_nanos(), monotonic);
@@ -174,14 +170,14 @@ impl NodeTime {
     }
 }
 
-/// The time of one group on this node.
+/// The shard time of one group on this node.
 pub struct ShardTime {
     node: Arc<NodeTime>,
     base: Mutex<Base>,
 }
 
 impl ShardTime {
-    /// Of a group that nothing was applied of yet.
+    /// Creates the time of a group that has applied nothing yet.
     #[must_use]
     pub fn new(node: Arc<NodeTime>) -> Arc<Self> {
         let base = Base {
@@ -194,7 +190,7 @@ impl ShardTime {
         })
     }
 
-    /// The group's time was this at what was just applied or opened.
+    /// Advances to the timestamp of an applied entry or a loaded state.
     pub fn observe(&self, time_ms: u64) {
         let time = time_ms.saturating_mul(1_000_000);
         let mut base = lock(&self.base);
@@ -203,13 +199,13 @@ impl ShardTime {
         }
     }
 
-    /// Shard time now, in milliseconds since 1970: what the next entry is stamped with.
+    /// Returns the timestamp for the next entry, in Unix milliseconds.
     #[must_use]
     pub fn now_ms(&self) -> u64 {
         let monotonic = self.node.clock.monotonic_nanos();
         let target = self.node.target(monotonic);
         let mut base = lock(&self.base);
-        // A group that was never stamped has no time to go on from.
+        // A group without a previous timestamp has to start from the local clock.
         let target = match base.time {
             0 => target.or_else(|| Some(self.node.clock.unix_nanos())),
             _ => target,

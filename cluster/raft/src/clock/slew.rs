@@ -1,29 +1,28 @@
-//! The arithmetic of shard time: the last stamp plus elapsed monotonic time, slewed towards a target.
-//! `ShardTime` comes before it and after it; here is no clock and no lock. Guarantees: time never
-//! goes back and never stands still; it never runs ahead of the target by more than it did before.
-//! Left to others: what the target is (`clocks`).
+//! The arithmetic of shard time: the last timestamp plus elapsed monotonic time, slewed towards a target.
+//!
+//! Time never goes backwards or stops, and its lead over the target never grows.
 
 /// Nanoseconds since 1970.
 pub type Nanos = u64;
 
-/// Time runs by one part in so many faster or slower while it is off its target.
+/// While off its target, time runs faster or slower by `1 / SLEW`.
 const SLEW: u64 = 8;
 
-/// How far behind its target time may be to catch up by running faster. What is further behind was
-/// not slow but away (a restart, a suspended machine), and goes to its target at once.
+/// The largest lag that is corrected by slewing. After a larger one (a restart, a suspended machine), time jumps to the
+/// target.
 const STEP: Nanos = 500_000_000;
 
-/// A place in shard time that is known, and the monotonic time of it.
+/// A known shard time and the corresponding monotonic time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Base {
-    /// Shard time there; 0 where nothing was ever stamped.
+    /// The shard time, or 0 if nothing has been stamped.
     pub time: Nanos,
-    /// The node's monotonic clock there.
+    /// The node's monotonic clock.
     pub monotonic: Nanos,
 }
 
 impl Base {
-    /// A stamp was applied, perhaps of another node. One from before this base says nothing.
+    /// Returns the base after applying `stamp`, which may come from another node. Older stamps are ignored.
     #[must_use]
     pub fn after_stamp(self, stamp: Nanos, monotonic: Nanos) -> Self {
         match stamp > self.time {
@@ -35,7 +34,7 @@ impl Base {
         }
     }
 
-    /// Shard time now, as the next base. `target` is where time should be, where that is known.
+    /// Returns the current shard time as the next base, slewed towards `target` if there is one.
     #[must_use]
     pub fn advance(self, monotonic: Nanos, target: Option<Nanos>) -> Self {
         let elapsed = monotonic.saturating_sub(self.monotonic);
@@ -106,7 +105,7 @@ mod tests {
                 reached = Some(second);
             }
         }
-        let reached = reached.expect("it comes back to the clock");
+        let reached = reached.expect("time converges on the clock");
         assert!((7_199..=7_201).contains(&reached), "after {reached} s");
     }
 
@@ -159,7 +158,7 @@ mod tests {
                 .max(now.time + (next.monotonic - now.monotonic));
             assert!(
                 next.time <= bound,
-                "never past both the target and what elapsed"
+                "time never exceeds both the target and the elapsed time"
             );
             now = next;
         }

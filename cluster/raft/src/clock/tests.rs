@@ -1,4 +1,4 @@
-//! Time of groups under clocks that the test sets.
+//! Tests of shard time with manually controlled clocks.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -50,7 +50,7 @@ impl Clock for Hands {
     }
 }
 
-/// A node of a cluster with so many members, of which it is number 1.
+/// Returns node 1 of a cluster with `members` nodes.
 fn node(hands: &Arc<Hands>, members: u64) -> Arc<NodeTime> {
     let clock: Arc<dyn Clock> = Arc::clone(hands) as _;
     let time = NodeTime::new(clock, 1, Duration::from_millis(2_500));
@@ -71,7 +71,7 @@ fn node(hands: &Arc<Hands>, members: u64) -> Arc<NodeTime> {
     time
 }
 
-/// Lets time pass in steps in which two other nodes report, and asks for the group's time.
+/// Advances time in steps of 100 ms, with reports from two peers, and returns the final shard time.
 fn run(hands: &Hands, node: &NodeTime, shard: &ShardTime, steps: u64, true_ms: u64) -> u64 {
     let mut last = shard.now_ms();
     for step in 1..=steps {
@@ -98,7 +98,7 @@ fn a_single_node_goes_by_its_own_clock() {
     assert_eq!(
         shard.now_ms(),
         START_MS + HOUR_MS,
-        "its clock was put right"
+        "a corrected clock is followed"
     );
     hands.set(START_MS);
     hands.pass(8_000);
@@ -118,7 +118,7 @@ fn a_node_an_hour_ahead_stays_near_the_median() {
     assert_eq!(
         shard.now_ms(),
         START_MS,
-        "nobody was heard, so its clock says nothing"
+        "the local clock is ignored until a peer reports"
     );
     let now = run(&hands, &node, &shard, 300, START_MS);
     let ahead = now - (START_MS + 30_000);
@@ -151,7 +151,7 @@ fn a_clock_that_steps_back_stops_no_time() {
 
 #[test]
 fn a_restart_goes_on_from_the_last_stamp_until_others_are_heard() {
-    // Shard time is ahead of every clock, as after a lead of a node whose clock was allowed to be.
+    // Shard time is ahead of every clock, as after a leader whose clock was fast but within the limit.
     let hands = Hands::at(START_MS);
     let node = node(&hands, 3);
     let shard = ShardTime::new(Arc::clone(&node));
@@ -162,7 +162,7 @@ fn a_restart_goes_on_from_the_last_stamp_until_others_are_heard() {
     assert_eq!(
         now,
         START_MS + 10_010,
-        "it came back to the clocks, and never went back"
+        "time converges on the clocks without going backwards"
     );
 }
 
@@ -208,6 +208,6 @@ fn strangers_and_silent_nodes_do_not_count() {
     assert_eq!(node.ahead_of(2).unwrap(), 0);
     hands.pass(2_600);
     let (off, _) = node.ahead().unwrap_or((0, 0));
-    assert_eq!(off, 0, "nobody is left to compare with");
+    assert_eq!(off, 0, "no peer remains to compare with");
     assert_eq!(node.ahead_of(2), None);
 }

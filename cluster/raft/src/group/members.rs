@@ -1,6 +1,4 @@
-//! Who is in a group: asking, and changing it. Placement and the moves of shards come before it, raft's changes of
-//! membership after it. Guarantees: a change is committed when it returns; a node's replicas are told apart. Left to
-//! others: who should be in it.
+//! Reads and changes the membership of a group. A change is committed when its method returns.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +11,7 @@ use crate::errors::GroupError;
 use crate::types::{NodeId, NodeInfo, ReplicaId};
 
 impl Group {
-    /// The ids of its voters and of all its replicas.
+    /// Returns the ids of the voters and of all replicas.
     #[must_use]
     pub fn replicas(&self) -> (BTreeSet<ReplicaId>, BTreeSet<ReplicaId>) {
         let metrics = self.inner.raft.server_metrics();
@@ -25,7 +23,7 @@ impl Group {
         )
     }
 
-    /// The nodes that hold its voters, and those that hold any of its replicas.
+    /// Returns the nodes that have a voter, and the nodes that have any replica.
     #[must_use]
     pub fn members(&self) -> (BTreeSet<NodeId>, BTreeSet<NodeId>) {
         let (voters, all) = self.replicas();
@@ -33,16 +31,17 @@ impl Group {
         (nodes(voters).collect(), nodes(all).collect())
     }
 
-    /// The replica that the group has on a node: the latest, where one that was given up is still named.
+    /// Returns the replica on `node`. If an abandoned replica is still a member, returns the newer one.
     pub(super) fn replica_of(&self, node: NodeId) -> Option<ReplicaId> {
         let (_, replicas) = self.replicas();
         replicas.into_iter().filter(|one| one.node() == node).max()
     }
 
-    /// Makes the group, with the first replicas of these nodes as voters. Nothing happens where it was made already.
+    /// Initialises the group with the first replica of each given node as a voter. Does nothing if it is already
+    /// initialised.
     ///
     /// # Errors
-    /// `Stopped`, or `Refused` where this node is not among them.
+    /// `Stopped`, or `Refused` if this node is not among the voters.
     pub async fn initialise(&self, voters: BTreeMap<NodeId, NodeInfo>) -> Result<(), GroupError> {
         let voters = voters.into_iter();
         let voters: BTreeMap<ReplicaId, NodeInfo> =
@@ -54,7 +53,7 @@ impl Group {
         }
     }
 
-    /// Lets `replica` learn.
+    /// Adds `replica` as a learner.
     ///
     /// # Errors
     /// `NotLeader`, `Stopped`, `Refused`.
@@ -63,13 +62,12 @@ impl Group {
         added.map(drop).map_err(|error| self.write_error(&error))
     }
 
-    /// Whether it is not in its first incarnation.
+    /// Returns whether the group is past its first incarnation.
     pub(crate) fn is_reborn(&self) -> bool {
         self.inner.address.is_reborn()
     }
 
-    /// Cuts the log behind the entry that says who its members are now. True once that is done; until then it is to be
-    /// asked again.
+    /// Advances the purge of the log up to the current membership entry. Call it repeatedly until it returns true.
     ///
     /// # Errors
     /// `Stopped`.
@@ -83,7 +81,7 @@ impl Group {
         let asked = if metrics.snapshot >= said {
             trigger.purge_log(said.index().unwrap_or(0)).await
         } else {
-            // A snapshot shows what is durable.
+            // A snapshot contains only durable state.
             let flushed = self.host().with(|machine| machine.store().flush());
             if !matches!(flushed.await, Ok(Ok(()))) {
                 return Ok(false);
@@ -94,8 +92,8 @@ impl Group {
         Ok(false)
     }
 
-    /// Makes `voters` the voters. Those that voted before stay as learners if `keep_others`, else they leave; replicas
-    /// that did not vote stay as they are.
+    /// Replaces the set of voters. Former voters become learners if `keep_others` is set and are removed otherwise.
+    /// Existing learners are unaffected.
     ///
     /// # Errors
     /// `NotLeader`, `Stopped`, `Refused`.
@@ -109,10 +107,10 @@ impl Group {
         changed.map(drop).map_err(|error| self.write_error(&error))
     }
 
-    /// Takes replicas out of the group, whether they vote or not.
+    /// Removes voters or learners from the group.
     ///
     /// # Errors
-    /// `NotLeader`, `Stopped`, `Refused`, as where nobody would be left to vote.
+    /// `NotLeader`, `Stopped`, or `Refused`, for example if no voter would remain.
     pub async fn remove(&self, replicas: BTreeSet<ReplicaId>) -> Result<(), GroupError> {
         let (voters, _) = self.replicas();
         if !voters.is_disjoint(&replicas) {

@@ -1,7 +1,7 @@
-//! One raft group on this node: its log, its state machine, its end of the network. `opener` opens
-//! it; the proposer, the driver and placement work with it. Guarantees: only what openraft reports
-//! as committed is applied; a group with one member spends nothing on ticks and heartbeats while it
-//! leads; snapshots follow the bytes applied. Left to others: what is proposed, and when to move.
+//! One raft group on this node: a wrapper around openraft with the group's log, state machine and network.
+//!
+//! Only committed entries are applied. The leader of a single-member group disables ticks and heartbeats. Snapshots are
+//! triggered by the number of bytes applied as well as by the number of entries.
 
 mod members;
 pub mod opener;
@@ -38,10 +38,10 @@ use crate::state_machine::host::{Host, Raft, StateMachine};
 use crate::types::{Config, EntryData, NodeId, ReplicaId};
 use timing::Timing;
 
-/// What openraft reports of a group.
+/// openraft's metrics for a group.
 pub type Metrics = RaftMetrics<Config>;
 
-/// A group that runs on this node. Clones are the same group.
+/// A cloneable handle to a group that runs on this node.
 #[derive(Clone)]
 pub struct Group {
     inner: Arc<Inner>,
@@ -49,16 +49,16 @@ pub struct Group {
 
 struct Inner {
     id: GroupId,
-    /// On the wire: this replica of the group, in one of its incarnations.
+    /// The network address of this replica, including the group's incarnation.
     address: ReplicaAddress,
     local: NodeId,
     raft: Raft,
     host: Arc<Host>,
     network: Arc<Network>,
     awaited: Awaited,
-    /// A node that was silent for longer is not asked to take over a lead.
+    /// Leadership is not transferred to a node that has been silent for longer than this.
     silence_max: Duration,
-    /// For so long after a quorum's answer the leader reads without asking.
+    /// How long after a quorum's acknowledgement the leader serves reads without confirming its leadership.
     read_lease: Duration,
     pledge: Pledge,
     keeper: Mutex<Option<JoinHandle<()>>>,
@@ -77,7 +77,7 @@ impl Drop for Inner {
             keeper.abort();
         }
         self.network.detach(self.address, &self.host);
-        // The core holds itself: without this it would go on for ever.
+        // openraft's core task holds its own handle and would otherwise run forever.
         let raft = self.raft.clone();
         if let Ok(runtime) = tokio::runtime::Handle::try_current() {
             drop(runtime.spawn(async move { raft.shutdown().await }));
@@ -86,11 +86,11 @@ impl Drop for Inner {
 }
 
 impl Group {
-    /// Starts a replica from what its log and store hold. It takes part at once, so it is only called where this node
+    /// Starts a replica from its log and store. It participates immediately, so the caller must ensure that this node
     /// may vote with this log.
     ///
     /// # Errors
-    /// `Stopped` where the log or the store cannot be read.
+    /// `Stopped` if the log or the store cannot be read.
     pub async fn open<L>(
         address: ReplicaAddress,
         timing: &Timing,
@@ -146,66 +146,66 @@ impl Group {
         })
     }
 
-    /// Its number.
+    /// Returns the group's id.
     #[must_use]
     pub fn id(&self) -> GroupId {
         self.inner.id
     }
 
-    /// This replica's address on the wire.
+    /// Returns this replica's network address.
     pub(crate) fn address(&self) -> ReplicaAddress {
         self.inner.address
     }
 
-    /// Bytes that came so far of a snapshot that this replica is being sent.
+    /// Returns the bytes received so far of an incoming snapshot.
     pub(crate) fn receiving(&self) -> Option<u64> {
         self.inner.network.receiving(self.inner.address)
     }
 
-    /// Whether this replica still lacks entries that it once had, so that it must neither lead nor serve reads.
+    /// Returns whether this replica still lacks entries that it once had, so that it must neither lead nor serve reads.
     pub(crate) fn is_being_repaired(&self) -> bool {
         self.inner.network.repairs.is_running(self.inner.address)
     }
 
-    /// Why this replica has stopped, if it has.
+    /// Returns the error that stopped this replica, if any.
     pub(crate) fn failure(&self) -> Option<GroupError> {
         let metrics = self.inner.raft.metrics();
         let failure = metrics.borrow_watched().running_state.clone().err();
         failure.map(|error| stopped(self.inner.id, &error))
     }
 
-    /// openraft's handle.
+    /// Returns openraft's handle.
     #[must_use]
     pub fn raft(&self) -> &Raft {
         &self.inner.raft
     }
 
-    /// Its state machine.
+    /// Returns the host of the state machine.
     #[must_use]
     pub fn host(&self) -> &Arc<Host> {
         &self.inner.host
     }
 
-    /// What openraft reports now.
+    /// Returns openraft's current metrics.
     #[must_use]
     pub fn metrics(&self) -> Metrics {
         self.inner.raft.metrics().borrow_watched().clone()
     }
 
-    /// Whether this node leads.
+    /// Returns whether this node is the leader.
     #[must_use]
     pub fn leads(&self) -> bool {
         self.inner.raft.is_leader()
     }
 
-    /// Whether this node leads and heard a quorum within that time. Raft keeps a leader whose followers are all gone,
-    /// since nobody is there to elect another.
+    /// Returns whether this node is the leader and a quorum responded within `within`. A raft leader that loses all
+    /// followers does not step down.
     pub(crate) fn leads_quorum(&self, within: Duration) -> bool {
         let inner = &self.inner;
         self.leads() && inner.network.hears_quorum(inner.address, Some(within))
     }
 
-    /// The node that leads, as far as this one knows.
+    /// Returns the leader known to this node.
     #[must_use]
     pub fn leader(&self) -> Option<NodeId> {
         let metrics = self.inner.raft.server_metrics();
@@ -213,8 +213,8 @@ impl Group {
         leader.map(ReplicaId::node)
     }
 
-    /// Replicates an entry and applies it here. Gives the encoded answer of the machine. Retries
-    /// while a new leader has no lease yet: such an entry was not taken.
+    /// Replicates and applies an entry, and returns the state machine's encoded response. Retries while a new leader
+    /// has no lease, because such an entry was not accepted.
     ///
     /// # Errors
     /// `NotLeader`, `Stopped`, `Deadline`. Unless `unsent`, the entry may still be committed.
@@ -240,10 +240,10 @@ impl Group {
         }
     }
 
-    /// Keeps the commands of a large entry on a quorum of its voters, before the entry that names them.
+    /// Stores a large payload on a quorum of voters, which must precede proposing the entry that refers to it.
     ///
     /// # Errors
-    /// As of `Payloads::place`.
+    /// See `Payloads::replicate`.
     pub(crate) async fn place(
         &self,
         payload: Bytes,
@@ -254,8 +254,8 @@ impl Group {
         payloads.place(&voters, payload, deadline).await
     }
 
-    /// Waits until everything that was committed before this call is applied here. On the leader a recent answer of a
-    /// quorum is enough, without one a round of heartbeats is made.
+    /// Waits until all entries committed before this call are applied locally. Uses the read lease if it is valid, and
+    /// a round of heartbeats otherwise.
     ///
     /// # Errors
     /// `NotLeader`, `Stopped`, `Deadline`.
@@ -280,26 +280,26 @@ impl Group {
         result
     }
 
-    /// A read that is answered by the lease, or not at all.
+    /// Returns the options for a read that fails immediately without a valid lease.
     fn by_lease(&self) -> LinearizerOption {
         let leased = LinearizerOption::new(Some(self.inner.read_lease), false);
         leased.with_wait_timeout(Duration::ZERO)
     }
 
-    /// The term in which this node answers reads now without asking the others.
+    /// Returns the current term if this node holds a valid read lease.
     pub(crate) async fn lease(&self) -> Option<u64> {
         let read = self.inner.raft.get_read_linearizer(self.by_lease()).await;
         Some(read.ok()?.read_log_id().committed_leader_id().term)
     }
 
-    /// Somebody on another node waits until so many units are applied there: it hears at once that they are
-    /// committed.
+    /// Records that a request on another node is waiting for `units` to be applied, so that the commit index is sent
+    /// without delay.
     pub(crate) fn awaited_elsewhere(&self, units: u64) {
         self.inner.awaited.raise(units);
     }
 
-    /// How many entries `node` is behind the leader's log; none where this node does not lead or
-    /// does not know.
+    /// Returns how many entries `node` is behind the leader's log, or `None` if this node is not the leader or has no
+    /// data.
     #[must_use]
     pub fn lag(&self, node: NodeId) -> Option<u64> {
         let metrics = self.metrics();
@@ -308,8 +308,8 @@ impl Group {
         Some(last.saturating_sub(matched.index()))
     }
 
-    /// How long ago the last answer of `node` to this leader was asked for; none where this node
-    /// does not lead or never had one.
+    /// Returns the time since the leader sent the last request that `node` acknowledged, or `None` if this node is not
+    /// the leader or has no acknowledgement.
     #[must_use]
     pub fn answered(&self, node: NodeId) -> Option<Duration> {
         let metrics = self.metrics();
@@ -317,25 +317,24 @@ impl Group {
         Some(answered.elapsed())
     }
 
-    /// Asks `node` to take over the lead, and waits until another node leads. A leader that has asked takes no
-    /// entries until somebody leads again, so a node that is silent, or has still to catch up, is not asked.
+    /// Transfers leadership to `node` and waits until another node is the leader. The group accepts no entries during a
+    /// transfer, so an unresponsive or lagging target is rejected.
     ///
     /// # Errors
-    /// `Refused` where that node is silent or behind, `Stopped`, or `Deadline` where this node still leads at
-    /// its end.
+    /// `Refused` if the target is unresponsive or lagging, `Stopped`, or `Deadline` if this node is still the leader.
     pub async fn transfer(&self, node: NodeId, deadline: Duration) -> Result<(), GroupError> {
         let is_silent = |silence: Duration| silence > self.inner.silence_max;
         if self.answered(node).is_none_or(is_silent) {
-            return Err(self.refused(&format!("node {node:016x} does not answer this leader")));
+            return Err(self.refused(&format!("node {node:016x} is not responding to the leader")));
         }
         if self
             .lag(node)
             .is_none_or(|entries| entries > TRANSFER_LAG_MAX)
         {
-            return Err(self.refused(&format!("node {node:016x} is behind this leader")));
+            return Err(self.refused(&format!("node {node:016x} is lagging behind the leader")));
         }
         let Some(replica) = self.replica_of(node) else {
-            return Err(self.refused(&format!("node {node:016x} holds no replica")));
+            return Err(self.refused(&format!("node {node:016x} has no replica")));
         };
         let asked = self.inner.raft.trigger().transfer_leader(replica).await;
         asked.map_err(|error| stopped(self.inner.id, &error))?;
@@ -349,7 +348,7 @@ impl Group {
                     let leader = metrics.current_leader;
                     leader.is_some_and(|leader| leader.node() != local)
                 },
-                "hand over the lead",
+                "transfer leadership",
             )
             .await;
         moved.map(drop).map_err(|_| GroupError::Deadline {
@@ -358,7 +357,7 @@ impl Group {
         })
     }
 
-    /// Stands for election now, as a group of one does after its start, or as soon as this replica may.
+    /// Starts an election as soon as the lease guard allows it. Does nothing while the replica is being repaired.
     ///
     /// # Errors
     /// `Stopped`.
@@ -371,14 +370,14 @@ impl Group {
         asked.map_err(|error| stopped(self.inner.id, &error))
     }
 
-    /// Stands for election again and again until somebody leads: the other members of a group that
-    /// was just made open it a moment later, and a whole election timeout need not pass.
+    /// Starts elections repeatedly until there is a leader. The other members of a new group open it slightly later,
+    /// and this avoids waiting for a full election timeout.
     pub async fn elect_soon(&self) {
         let end = tokio::time::Instant::now() + FIRST_ELECTION;
         let mut pause = FIRST_ELECTION_PAUSE;
         while self.leader().is_none() && tokio::time::Instant::now() < end {
             tokio::time::sleep(pause).await;
-            // A new candidacy makes nothing of votes that are on their way, and those of distant nodes take long.
+            // Back off: a new election invalidates votes in flight, and those of distant nodes are slow.
             pause *= 2;
             if self.leader().is_none() && self.elect().await.is_err() {
                 return;
@@ -386,47 +385,45 @@ impl Group {
         }
     }
 
-    /// Units of the store that are applied.
+    /// Returns the number of applied entries (units).
     #[must_use]
     pub fn applied(&self) -> u64 {
         *self.inner.host.watch_applied().borrow()
     }
 
-    /// Units that its log holds here, whether committed or not.
+    /// Returns the length of the local log, including uncommitted and purged entries.
     #[must_use]
     pub fn held(&self) -> u64 {
         let last = self.metrics().last_log_index;
         last.map_or(0, |index| index + 1)
     }
 
-    /// Whether anything is in its log or store.
+    /// Returns whether the log or the store contains anything.
     #[must_use]
     pub fn is_initialised(&self) -> bool {
         let metrics = self.metrics();
         metrics.last_log_index.is_some() || metrics.last_applied.index().is_some()
     }
 
-    /// Stops taking part. The log and the store keep what they have.
+    /// Stops the replica, leaving its log and store intact.
     pub async fn shutdown(&self) {
         self.inner
             .network
             .detach(self.inner.address, &self.inner.host);
         if let Err(error) = self.inner.raft.shutdown().await {
-            tracing::warn!(group = %self.inner.id, %error, "a group did not stop cleanly");
+            tracing::warn!(group = %self.inner.id, %error, "group did not stop cleanly");
         }
         if let Some(keeper) = self.inner.take_keeper() {
             keeper.abort();
-            // It holds the state machine until it is gone, and so the store.
+            // The task holds the state machine, and thus the store, until it ends.
             let _ = keeper.await;
         }
     }
 
-    /// Stops taking part, and makes what was applied durable, so that the next opening has no tail to
-    /// apply.
+    /// Stops the replica and flushes its state, so that the next start has no entries to replay.
     pub async fn close(&self) {
         self.shutdown().await;
-        // Tasks that end by themselves may hold the machine for a moment more: closed, its store is
-        // free for the next opening all the same.
+        // Other tasks may hold the state machine a little longer. Closing the store lets it be reopened anyway.
         let flushed = self.host().with(|machine| {
             let flushed = machine.store().flush();
             machine.store().close();
@@ -434,8 +431,8 @@ impl Group {
         });
         match flushed.await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::warn!(group = %self.id(), %error, "a store was not flushed"),
-            Err(error) => tracing::warn!(group = %self.id(), %error, "a store was not flushed"),
+            Ok(Err(error)) => tracing::warn!(group = %self.id(), %error, "failed to flush the state store"),
+            Err(error) => tracing::warn!(group = %self.id(), %error, "failed to flush the state store"),
         }
     }
 
@@ -459,8 +456,7 @@ impl Group {
 
     fn write_error(&self, error: &RaftError<Config, ClientWriteError<Config>>) -> GroupError {
         match error {
-            // A leader that is deposed answers its pending writes in the same way, and those may
-            // be committed by the next one.
+            // A deposed leader fails its pending writes with the same error, and the next leader may still commit them.
             RaftError::APIError(ClientWriteError::ForwardToLeader(forward)) => {
                 self.not_leader(forward, false)
             }
@@ -470,11 +466,11 @@ impl Group {
     }
 }
 
-/// How long the first election of a group is hurried, and the first pause between two tries.
+/// How long `elect_soon` keeps trying, and its initial delay.
 const FIRST_ELECTION: Duration = Duration::from_secs(2);
 const FIRST_ELECTION_PAUSE: Duration = Duration::from_millis(25);
 
-/// Pause before a write is tried again that came before the leader's first lease.
+/// The delay before retrying a write that arrived before the leader's first lease.
 const LEASE_PAUSE: Duration = Duration::from_millis(3);
 
 fn lease_is_missing(error: &RaftError<Config, ClientWriteError<Config>>) -> bool {
@@ -492,8 +488,8 @@ fn stopped(group: GroupId, error: &Fatal<Config>) -> GroupError {
     }
 }
 
-/// Housekeeping of a group while it runs: elections once they are allowed, no ticks for a group of one that leads, and
-/// snapshots by the bytes applied.
+/// Runs a group's housekeeping: enables elections after the lease guard, disables ticks for a single-member leader, and
+/// triggers snapshots by bytes applied.
 async fn keep(
     raft: Raft,
     host: Arc<Host>,

@@ -1,6 +1,4 @@
-//! Opens the log of a group and starts the group on it. `replicas` comes before it, the log that all groups
-//! of the node share after it. Guarantees: a group is opened on this node's log only. Left to others:
-//! whether this node may take part with it (`node`).
+//! Opens groups on the node's shared log. The caller decides whether this node may participate in a group.
 
 use std::sync::Arc;
 
@@ -30,34 +28,34 @@ use crate::types::{NodeInfo, ReplicaId, units};
 
 /// Opens groups, all with the same log, network and settings.
 pub struct Opener {
-    /// Of the node.
+    /// The log shared by all groups.
     pub(crate) log: Log,
-    /// Brings raft's messages.
+    /// The transport for raft messages.
     pub(crate) network: Arc<Network>,
-    /// Times of raft.
+    /// Raft's timeouts.
     pub(crate) timing: Timing,
-    /// Bounds of proposing.
+    /// The limits on proposals.
     pub(crate) limits: Arc<ProposerLimits>,
-    /// For spans.
+    /// The clock for spans.
     pub(crate) clock: Arc<dyn Clock>,
-    /// Stamps chance.
+    /// The source of each entry's random seed.
     pub(crate) entropy: Arc<dyn Entropy>,
-    /// Where spans go.
+    /// The sink for message spans.
     pub(crate) spans: Arc<dyn SpanSink>,
-    /// What shards may take of the node's memory.
+    /// The memory budget of the node's shards.
     pub(crate) memory: Arc<Memory>,
     /// Schedules the background work of all groups of the node.
     pub(crate) pacer: Arc<Pacer>,
-    /// What workers do in the shards that the node leads.
+    /// Worker statistics of the shards that this node leads.
     pub(crate) activity: Arc<Activity>,
 }
 
 impl Opener {
-    /// Starts a replica on its log. Refused where the log was cut behind what the store holds: then
-    /// the store was lost, and applying the rest would give another state.
+    /// Starts a replica on its log.
     ///
     /// # Errors
-    /// `Stopped`.
+    /// `Stopped`, in particular if the log was purged past the store's last entry. The store was then lost, and
+    /// applying the remaining entries would produce a wrong state.
     pub(crate) async fn open(
         &self,
         address: ReplicaAddress,
@@ -70,8 +68,8 @@ impl Opener {
             && index + 1 > first_needed
         {
             let reason = format!(
-                "E-store-behind-log: the log begins after entry {index}, the store ends at unit \
-                 {first_needed}; the state store of this node was lost or replaced"
+                "E-store-behind-log: the log starts after entry {index}, but the state store has applied only \
+                 {first_needed} entries; this node's state store was lost or replaced"
             );
             self.network.repairs.note_stale(id, reason.clone());
             return Err(GroupError::Stopped { group: id, reason });
@@ -130,7 +128,7 @@ impl Opener {
         repairs.end_discard(address).map_err(failed)
     }
 
-    /// Starts what puts commands into the log of a group.
+    /// Starts the group's proposer.
     pub(crate) fn propose_to<P>(&self, group: &Group, time: &Arc<ShardTime>) -> Proposer<P>
     where
         P: Protocol,
@@ -149,10 +147,10 @@ impl Opener {
         })
     }
 
-    /// Makes this node's replica the only member of a group that does not run, after what its log holds here.
+    /// Makes `replica` the only member of a stopped group by appending a membership entry to its local log.
     ///
     /// # Errors
-    /// `Stopped` where the log has failed.
+    /// `Stopped` if the log has failed.
     pub async fn claim(
         &self,
         id: GroupId,
@@ -167,24 +165,24 @@ impl Opener {
         })
     }
 
-    /// Whether anything of the group is in the log: a vote, an entry, a purge.
+    /// Returns whether the log has a vote, an entry or a purge marker for the group.
     #[must_use]
     pub fn holds(&self, id: GroupId) -> bool {
         let state = self.log.group_state(number(id));
         state.last.is_some() || state.purged.is_some() || state.vote.is_some()
     }
 
-    /// Forgets the group's log for good.
+    /// Permanently removes the group's log.
     ///
     /// # Errors
-    /// `Stopped` where the log has failed.
+    /// `Stopped` if the log has failed.
     pub async fn remove(&self, id: GroupId) -> Result<(), GroupError> {
         let (done, flushed) = oneshot::channel();
         let stopped = |reason: String| GroupError::Stopped { group: id, reason };
         let forgotten = self.log.forget(
             number(id),
             Box::new(move |result| {
-                // Nobody waits where the node stops.
+                // The receiver is gone if the node is stopping.
                 let _ = done.send(result);
             }),
         );
@@ -202,7 +200,7 @@ fn stopped(group: GroupId, error: &dyn std::error::Error) -> GroupError {
     GroupError::Stopped { group, reason }
 }
 
-/// A group's number in the log.
+/// Converts a group id to the log's id type.
 fn number(id: GroupId) -> log::GroupId {
     log::GroupId(u64::from(id.0))
 }

@@ -1,9 +1,8 @@
-//! Puts commands into entries and entries into the log. Gateways, channel pumps and the driver come
-//! before it, the group's raft after it. Guarantees: the commands that arrive while appends are
-//! under way share the next entry, in the order of arrival; every entry is stamped with time and
-//! chance here and nowhere else; each proposal gets its own outcomes; a slice of background work is
-//! paced (`pacing`) and has an entry of its own. Left to others: trying again
-//! elsewhere (`rpc`), what commands mean (`cluster`).
+//! Batches commands into entries and proposes them to a group.
+//!
+//! Commands that arrive during an append share the next entry, in arrival order. Entries get their timestamp and random
+//! seed only here. Each proposal receives its own outcomes. A slice of background work is paced (`pacing`) and gets its
+//! own entry.
 
 mod pacing;
 
@@ -39,14 +38,14 @@ type Answer<P> = Result<(Vec<<P as Protocol>::Outcome>, Cost), ProposeError>;
 struct Proposal<P: Protocol> {
     commands: Vec<P::Command>,
     bytes: usize,
-    /// The payload that has the commands, on a quorum already: then it has an entry of its own.
+    /// The commands as an external payload that is already on a quorum. Such a proposal gets its own entry.
     placed: Option<Claim>,
     /// A slice has an entry of its own, so that its cost can be measured.
     is_slice: bool,
     answer: oneshot::Sender<Answer<P>>,
 }
 
-/// Takes proposals for one group. Clones share the queue.
+/// Accepts proposals for one group. Clones share the queue.
 pub struct Proposer<P: Protocol> {
     group: Group,
     queue: mpsc::Sender<Proposal<P>>,
@@ -71,30 +70,30 @@ impl<P: Protocol> Clone for Proposer<P> {
     }
 }
 
-/// What a proposer works with.
+/// The dependencies of a proposer.
 pub struct ProposerParts<C> {
-    /// Where entries go.
+    /// The group to propose to.
     pub group: Group,
-    /// For spans.
+    /// The clock for spans.
     pub clock: Arc<dyn Clock>,
-    /// Stamps time.
+    /// The source of each entry's timestamp.
     pub time: Arc<ShardTime>,
-    /// Stamps chance.
+    /// The source of each entry's random seed.
     pub entropy: Arc<dyn Entropy>,
-    /// Bounds.
+    /// The limits on proposals.
     pub limits: Arc<ProposerLimits>,
-    /// Is told of commits.
+    /// The observer that is notified of commits.
     pub observer: Arc<dyn CommitObserver<C>>,
-    /// Says whether there is room for entries.
+    /// The log, checked for free disk space.
     pub log: Log,
-    /// Says whether the disk of the state keeps up.
+    /// The memory budget, checked for unflushed state.
     pub memory: Arc<Memory>,
     /// Schedules background work.
     pub pacer: Arc<Pacer>,
 }
 
 impl<P: Protocol> Proposer<P> {
-    /// Starts the task that makes entries; it ends when all clones are gone.
+    /// Starts the batching task, which ends when all clones are dropped.
     #[must_use]
     pub fn start(parts: ProposerParts<P::Command>) -> Self {
         let (queue, proposals) = mpsc::channel(parts.limits.queue_proposals_max);
@@ -114,7 +113,7 @@ impl<P: Protocol> Proposer<P> {
     /// Proposes commands, which stay together and in order, and waits for their outcomes.
     ///
     /// # Errors
-    /// As in `ProposeError`.
+    /// See [`ProposeError`].
     pub async fn propose(
         &self,
         mut commands: Vec<P::Command>,
@@ -136,7 +135,7 @@ impl<P: Protocol> Proposer<P> {
         kind: Background,
         mut commands: Vec<P::Command>,
     ) -> Result<Vec<P::Outcome>, ProposeError> {
-        // Clients are refused while the disk is behind, so a backlog must not keep it there.
+        // Clients are rejected while flushing lags, so a backlog must not add to the lag.
         while kind == Background::Backlog && self.memory.behind().is_some() {
             tokio::time::sleep(DISK_POLL).await;
         }
@@ -192,7 +191,7 @@ impl<P: Protocol> Proposer<P> {
         answered.await.map_err(|_| closed(group))?
     }
 
-    /// Puts commands on a quorum, beside the log. Small proposals go on meanwhile.
+    /// Stores the commands on a quorum as an external payload. Small proposals continue meanwhile.
     async fn place(&self, commands: &[P::Command]) -> Result<Claim, ProposeError> {
         if !self.group.leads() {
             return Err(ProposeError::NotLeader {
@@ -213,9 +212,8 @@ fn closed(group: GroupId) -> ProposeError {
     }
 }
 
-/// Takes what waits, up to an entry's bounds, and writes it: one append of a group at a time, so
-/// that what arrives meanwhile shares the next entry. An entry passes some ten tasks and threads, a
-/// command in it none.
+/// Appends queued proposals, one entry at a time, so that proposals arriving meanwhile share the next entry. Batching
+/// matters because each entry passes through about ten tasks and threads.
 async fn make_entries<P: Protocol>(
     parts: ProposerParts<P::Command>,
     mut proposals: mpsc::Receiver<Proposal<P>>,
@@ -227,8 +225,7 @@ async fn make_entries<P: Protocol>(
                 Some(first) => waiting.push_back(first),
                 None => return,
             }
-            // What other tasks are about to propose shares the entry: nothing is waited for where there is
-            // nothing else to do.
+            // Let runnable tasks add their proposals to this entry. This costs nothing on an idle node.
             tokio::task::yield_now().await;
         }
         while waiting.len() < parts.limits.entry_commands_max {
@@ -242,7 +239,7 @@ async fn make_entries<P: Protocol>(
     }
 }
 
-/// At least one proposal, and more while the entry stays within its bounds.
+/// Takes at least one proposal, and more while the entry stays within its limits.
 fn take_batch<P: Protocol>(
     waiting: &mut VecDeque<Proposal<P>>,
     limits: &ProposerLimits,
@@ -278,7 +275,7 @@ async fn append<P: Protocol>(parts: &ProposerParts<P::Command>, batch: Vec<Propo
         Ok((outcomes, cost)) => {
             let mut outcomes = outcomes.into_iter();
             for (count, answer) in answers {
-                // Whoever stopped waiting asks again with the same sequence.
+                // A caller that stopped waiting retries with the same sequence number.
                 let _ = answer.send(Ok((outcomes.by_ref().take(count).collect(), cost)));
             }
         }
@@ -327,7 +324,7 @@ async fn write<P: Protocol>(
     let outcomes = P::outcomes(&answer).map_err(|reason| ProposeError::Unavailable { reason })?;
     if outcomes.len() != count {
         return Err(ProposeError::Unknown {
-            reason: format!("{count} commands got {} outcomes", outcomes.len()),
+            reason: format!("{count} commands produced {} outcomes", outcomes.len()),
         });
     }
     Ok((outcomes, P::cost(&answer)))

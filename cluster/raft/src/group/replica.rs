@@ -1,6 +1,4 @@
-//! The groups of which this node has a replica now. `replicas` adds and removes them; routing, leadership and all who
-//! look for a shard here find them in the list. Guarantees: what is removed is found no more, and its background
-//! tasks end with its last handle. Left to others: which replicas belong here (`replicas`).
+//! The registry of replicas that are open on this node. A shard's background tasks end when its last handle is dropped.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -24,32 +22,32 @@ use crate::state_machine::system::SystemProtocol;
 /// The system group on this node.
 #[derive(Clone)]
 pub struct LocalSystem {
-    /// Which incarnation of it.
+    /// The group's incarnation.
     pub incarnation: Incarnation,
-    /// The group.
+    /// The raft group.
     pub group: Group,
-    /// Where commands go.
+    /// The proposer for system commands.
     pub proposer: Proposer<SystemProtocol>,
 }
 
 /// A shard on this node.
 pub struct LocalShard {
-    /// Its number.
+    /// The shard's id.
     pub id: ShardId,
-    /// Which incarnation of it.
+    /// The shard's incarnation.
     pub incarnation: Incarnation,
-    /// Its group.
+    /// The raft group.
     pub group: Group,
-    /// Where commands go.
+    /// The proposer for shard commands.
     pub proposer: Proposer<ShardProtocol>,
-    /// For queries.
+    /// Read access to the state.
     pub reader: Arc<dyn StateReader>,
-    /// Where it stands in the agreement of its replicas.
+    /// This replica's status in the comparison of state hashes.
     pub standing: Arc<Standing>,
-    /// How much it does.
+    /// The load counters.
     pub load: Arc<Load>,
     pub(crate) news: Arc<NewsBoard>,
-    /// Run as long as the replica is open.
+    /// Background tasks, aborted on drop.
     pub(crate) tasks: Vec<JoinHandle<()>>,
 }
 
@@ -62,37 +60,37 @@ impl Drop for LocalShard {
 }
 
 impl LocalShard {
-    /// Its news from now on, on any replica.
+    /// Subscribes to all future events of the shard. Works on any replica.
     #[must_use]
     pub fn subscribe(&self) -> broadcast::Receiver<News> {
         self.news.subscribe()
     }
 
-    /// Its news of one topic from now on, on any replica.
+    /// Subscribes to the future events of one topic. Works on any replica.
     #[must_use]
     pub fn listen(&self, topic: Topic) -> TopicNews {
         self.news.listen(topic)
     }
 
-    /// Waits until so many units are applied here.
+    /// Waits until `units` entries are applied locally.
     ///
     /// # Errors
-    /// `Unknown` when the time is over.
+    /// `Unknown` on a timeout.
     pub async fn wait_applied(&self, units: u64, at_most: Duration) -> Result<(), ProposeError> {
         let mut applied = self.group.host().watch_applied();
         let reached = tokio::time::timeout(at_most, applied.wait_for(|now| *now >= units)).await;
         match reached {
             Ok(Ok(_)) => Ok(()),
             _ => Err(ProposeError::Unknown {
-                reason: format!("shard {} is behind unit {units} on this node", self.id),
+                reason: format!("shard {} has not yet applied {units} entries on this node", self.id),
             }),
         }
     }
 
-    /// The hash of its state now, and the units applied.
+    /// Returns the number of applied entries and the hash of the current state.
     ///
     /// # Errors
-    /// `Stopped` where the state cannot be read.
+    /// `Stopped` if the state cannot be read.
     pub async fn state_hash(&self) -> Result<(u64, StateHash), GroupError> {
         let stopped = |reason: String| GroupError::Stopped {
             group: self.group.id(),
@@ -117,26 +115,26 @@ pub struct OpenReplicas {
 }
 
 impl OpenReplicas {
-    /// The system group runs here from now on.
+    /// Registers the system group.
     pub(crate) fn set_system(&self, system: LocalSystem) {
         let mut current = self.system.write().unwrap_or_else(PoisonError::into_inner);
         *current = Some(system);
     }
 
-    /// The system group, once it runs here.
+    /// Returns the system group, if it is open.
     pub(crate) fn system(&self) -> Option<LocalSystem> {
         let system = self.system.read().unwrap_or_else(PoisonError::into_inner);
         system.clone()
     }
 
-    /// The replica of a shard.
+    /// Returns the local replica of `shard`.
     #[must_use]
     pub fn shard(&self, shard: ShardId) -> Option<Arc<LocalShard>> {
         let shards = self.shards.read().unwrap_or_else(PoisonError::into_inner);
         shards.get(&shard).cloned()
     }
 
-    /// Those of all shards.
+    /// Returns all local shard replicas.
     #[must_use]
     pub fn shards(&self) -> Vec<Arc<LocalShard>> {
         let shards = self.shards.read().unwrap_or_else(PoisonError::into_inner);
@@ -155,7 +153,7 @@ impl OpenReplicas {
         drop(removed);
     }
 
-    /// Those of all shards, which are found no more.
+    /// Removes and returns all local shard replicas.
     pub(crate) fn take_shards(&self) -> Vec<Arc<LocalShard>> {
         let mut shards = self.shards.write().unwrap_or_else(PoisonError::into_inner);
         std::mem::take(&mut *shards).into_values().collect()

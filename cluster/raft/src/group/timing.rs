@@ -1,7 +1,6 @@
-//! Times and sizes of raft on this node: settings that cannot change an outcome. `node` makes them
-//! from its configuration, everything in this crate reads them. Guarantees: the values of one
-//! `Timing` fit together, and nodes whose values differ work together. Left to others: limits that bear on a turn
-//! (they travel in the log).
+//! Raft's timeouts and size limits on this node.
+//!
+//! These settings cannot affect the result of applying an entry, and nodes with different values interoperate.
 
 use std::time::Duration;
 
@@ -10,54 +9,53 @@ use openraft::SnapshotPolicy;
 
 use crate::replication::NetworkTiming;
 
-/// The round trip between nodes that the default times allow, in milliseconds, and the least that a node may be set to.
+/// The default and minimum round-trip time between nodes, in milliseconds.
 pub const ROUND_TRIP_MS: u64 = 40;
 
-/// The greatest round trip between nodes that is supported, in milliseconds.
+/// The maximum supported round-trip time between nodes, in milliseconds.
 pub const ROUND_TRIP_MS_MAX: u64 = 300;
 
-/// The lease of every leader under the default times, and so the least that any node keeps.
+/// The leader lease under the default timing, and therefore the shortest lease that any node honours.
 const READ_LEASE_MAX: Duration = Duration::from_millis(350);
 
-/// Times and sizes of raft.
+/// Raft's timeouts and size limits.
 #[derive(Debug, Clone)]
 pub struct Timing {
-    /// A leader shows itself this often, unless replication does. Answers that take longer do not count.
+    /// The heartbeat interval while there is no replication traffic. Slower responses are ignored.
     pub heartbeat_ms: u64,
-    /// Shortest wait for a silent leader, beyond its lease.
+    /// The minimum election timeout, counted from the end of the leader's lease.
     pub election_timeout_min_ms: u64,
-    /// Longest such wait, and the leader's lease: a leader that fails is replaced between lease
-    /// plus shortest and lease plus longest wait after its last sign.
+    /// The maximum election timeout, and also the leader's lease. A failed leader is replaced after the lease plus an
+    /// election timeout.
     pub election_timeout_max_ms: u64,
-    /// For so long after a quorum's answer a leader answers reads without asking again. No longer than the lease of any
-    /// node of the cluster.
+    /// How long after a quorum's acknowledgement a leader serves reads without confirmation. Must not exceed the lease
+    /// of any node.
     pub read_lease: Duration,
-    /// For so long a replica that has started lets nobody be elected where it had followed a leader. No shorter than the
-    /// `read_lease` of any node of the cluster.
+    /// How long a restarted replica that had a leader blocks elections. Must be at least the `read_lease` of every
+    /// node.
     pub pledge: Duration,
-    /// Bytes of entries applied after which the log is cut behind a snapshot.
+    /// The number of applied bytes that triggers a snapshot and log compaction.
     pub snapshot_bytes: u64,
-    /// Entries applied after which the log is cut behind a snapshot.
+    /// The number of applied entries that triggers a snapshot and log compaction.
     pub snapshot_entries: u64,
-    /// Entries that stay in the log behind a snapshot, for followers that are a little late.
+    /// The number of entries retained before a snapshot, for slightly lagging followers.
     pub keep_entries: u64,
-    /// How often the bytes are looked at.
+    /// The interval at which `snapshot_bytes` is checked.
     pub snapshot_check: Duration,
-    /// Of raft's network.
+    /// The network's timeouts and limits.
     pub network: NetworkTiming,
 }
 
 impl Default for Timing {
-    /// A leader is replaced 550 to 700 ms after its last sign: long enough that a process which
-    /// waits for a busy core keeps its leads.
+    /// Replaces a failed leader after 550 to 700 ms, which is long enough for a process on a busy core to remain the
+    /// leader.
     fn default() -> Self {
         Self::for_round_trip(ROUND_TRIP_MS)
     }
 }
 
 impl Timing {
-    /// For nodes whose messages take up to so long there and back. All that waits for an answer grows with it, and so
-    /// does the time after which a lost leader is replaced.
+    /// Returns the timing for a given round-trip time. Timeouts and failover time grow in proportion.
     #[must_use]
     pub fn for_round_trip(round_trip_ms: u64) -> Self {
         let grown_ms = |ms: u64| ms * round_trip_ms / ROUND_TRIP_MS;
@@ -93,10 +91,10 @@ impl Timing {
         }
     }
 
-    /// openraft's configuration for one group.
+    /// Returns openraft's configuration for one group.
     ///
     /// # Panics
-    /// Where the times contradict each other, which is a fault of the program that sets them.
+    /// Panics if the timeouts are inconsistent, which is a bug in the caller.
     #[must_use]
     pub fn raft_config(&self, group: GroupId) -> openraft::Config {
         let config = openraft::Config {
@@ -112,7 +110,7 @@ impl Timing {
             snapshot_policy: SnapshotPolicy::LogsSinceLast(self.snapshot_entries),
             max_in_snapshot_log_to_keep: self.keep_entries,
             purge_batch_size: 256,
-            // A restarted leader may not know what was committed, so it stands for election again.
+            // A restarted leader may not know the commit index, so it must win a new election.
             enable_leader_restore: Some(false),
             enable_pre_vote: Some(true),
             // `replication::client` passes a reversion on only after the follower has recorded and reported it.
@@ -123,15 +121,15 @@ impl Timing {
         let lease = Duration::from_millis(self.election_timeout_max_ms);
         assert!(
             self.network.release_after > lease,
-            "a lease is over before a lead is let go"
+            "the lease must expire before a leader is released"
         );
         assert!(
             self.read_lease <= lease,
-            "no leader reads by a longer lease than it has"
+            "the read lease must not exceed the leader lease"
         );
         config
             .validate()
-            .expect("the times of a group fit together")
+            .expect("the raft timeouts are consistent")
     }
 }
 
@@ -147,7 +145,7 @@ mod tests {
             let answer = Duration::from_millis(round_trip_ms) + timing.network.heartbeat_linger;
             assert!(answer < Duration::from_millis(config.heartbeat_interval));
             assert!(answer < timing.network.quorum_silence);
-            // Nodes that are set to other distances keep the same lease to readers.
+            // The read lease is the same for every round-trip setting.
             assert_eq!(timing.read_lease, Timing::default().read_lease);
         }
     }

@@ -1,8 +1,6 @@
-//! Watches whether this node's clock is right, and gives its leads up while it is not. `NodeTime`
-//! comes before it; other leaders, and placement, which gives a node with a wrong clock no leads,
-//! after it. Guarantees: one late report changes nothing; it is said when the clock is found wrong
-//! and when it is right again. Left to others: setting the clock (people), the bound of shard time,
-//! which holds also where nobody else can lead (`clock`).
+//! Monitors the skew of the local clock, and transfers leadership away while it exceeds the limit.
+//!
+//! A single delayed report has no effect. Each transition is logged once.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,13 +11,13 @@ use crate::heartbeat::ReportSoon;
 use crate::leadership::transfer::{self, Clocks};
 use crate::routing::Router;
 
-/// The code under which a node says that its clock is wrong.
+/// The error code that a node logs when its clock is skewed.
 pub const CLOCK_WRONG: &str = "E-clock-wrong";
 
-/// Looks in a row that must agree, before the clock counts as wrong or as right again.
+/// The number of consecutive checks required to change the verdict.
 const LOOKS: u32 = 3;
 
-/// Judges by several looks in a row.
+/// Debounces skew measurements.
 #[derive(Debug, Default)]
 struct Judge {
     is_wrong: bool,
@@ -27,9 +25,9 @@ struct Judge {
 }
 
 impl Judge {
-    /// A look: how far the clock is ahead, and how far it may be. True where the judgement changes.
+    /// Records the measured skew `ahead` against the limit `most`. Returns true if the verdict changes.
     fn look(&mut self, ahead: Offset, most: Offset) -> bool {
-        // A clock at the very bound would else be wrong and right in turn.
+        // Hysteresis keeps a clock near the limit from flapping.
         let bound = if self.is_wrong { most / 2 } else { most };
         if (ahead.abs() > bound) == self.is_wrong {
             self.differing = 0;
@@ -47,7 +45,7 @@ impl Judge {
     }
 }
 
-/// Watches for as long as this node runs.
+/// Monitors the clock until the node stops.
 pub(crate) async fn watch(router: Arc<Router>, time: Arc<NodeTime>, report: ReportSoon) {
     let every = Duration::from_millis(router.limits.report_ms);
     let mut judge = Judge::default();
@@ -64,7 +62,7 @@ pub(crate) async fn watch(router: Arc<Router>, time: Arc<NodeTime>, report: Repo
             continue;
         }
         for (group, to, error) in transfer::all(&router, Clocks::Required).await {
-            tracing::debug!(group = %group.id(), to, %error, "a lead is handed over later");
+            tracing::debug!(group = %group.id(), to, %error, "leadership transfer failed; will retry");
         }
     }
 }
@@ -75,9 +73,10 @@ fn say(is_wrong: bool, ahead: Offset) {
         true => tracing::error!(
             code = CLOCK_WRONG,
             ahead_ms,
-            "this node's clock is not that of the others; it leads nothing until it is set right"
+            "this node's clock differs too much from the other nodes'; it transfers its leaderships until the \
+             clock is corrected"
         ),
-        false => tracing::info!(ahead_ms, "this node's clock is right again"),
+        false => tracing::info!(ahead_ms, "this node's clock is back in sync"),
     }
 }
 

@@ -1,6 +1,4 @@
-//! What makes a node end by itself: its log or its store took a failed write, or another process runs under
-//! its id. The log, the stores and what others say come before it; the node's process, which ends, after it.
-//! Left to others: ending (`node`), not answering anything that is not flushed (the log, the stores).
+//! Detects conditions that terminate the node: a failed write to the log or a store, or another process with its id.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,14 +8,13 @@ use crate::fatal::Fatal;
 use crate::log::{Log, LogError};
 use crate::routing::Router;
 
-/// How often is looked.
 const EVERY: Duration = Duration::from_millis(250);
 
-/// Looks for as long as this node runs.
+/// Polls until a fatal error occurs or the node stops.
 pub(crate) async fn watch(log: Log, router: Arc<Router>, fatal: Arc<Fatal>) {
     loop {
         if let Some(reason) = reason(&log, &router) {
-            tracing::error!("{reason}; this node ends");
+            tracing::error!("{reason}; this node is shutting down");
             fatal.set(reason);
             return;
         }

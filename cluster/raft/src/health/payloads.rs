@@ -1,7 +1,7 @@
-//! Removes payloads that nothing needs any more. The groups' logs come before it: what they name is
-//! needed, and they name it until their state is durable. Guarantees: a payload goes only after nothing
-//! has named it, and nobody has asked for it, for a while; a log that names many payloads is cut as
-//! far as its snapshot goes. Left to others: what a snapshot holds.
+//! Garbage-collects external payloads.
+//!
+//! A payload is deleted only after it has been unreferenced by every log, and unused, for some time. A log that refers
+//! to too many payload bytes is purged up to its snapshot.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::payloads::PayloadStore;
 use crate::ports::blocking;
 use crate::routing::Router;
 
-/// Looks for as long as this node runs.
+/// Collects payloads periodically until the node stops.
 pub(crate) async fn run(store: Arc<PayloadStore>, log: Log, router: Arc<Router>) {
     loop {
         let look_ms = store.limits.look_ms;
@@ -39,11 +39,11 @@ async fn look(store: &Arc<PayloadStore>, log: &Log, router: &Router) {
     let store = Arc::clone(store);
     let swept = blocking::run(move || store.sweep(&hashes)).await;
     if let Err(error) | Ok(Err(error)) = swept {
-        tracing::warn!(%error, "payloads that nobody needs were not removed");
+        tracing::warn!(%error, "failed to remove unused payloads");
     }
 }
 
-/// Cuts a log that names many payloads. What is behind a snapshot is only there for those who are late.
+/// Purges a log that refers to too many payload bytes. Entries before the snapshot only serve lagging followers.
 async fn cut(log: &Log, group: &Group, named_bytes_max: u64) {
     let GroupId(number) = group.id();
     let named = log.payloads_of(log::GroupId(u64::from(number)));
@@ -54,6 +54,6 @@ async fn cut(log: &Log, group: &Group, named_bytes_max: u64) {
     if let Some(snapshot) = group.metrics().snapshot
         && let Err(error) = group.raft().trigger().purge_log(snapshot.index).await
     {
-        tracing::debug!(group = %group.id(), %error, "a log was not cut");
+        tracing::debug!(group = %group.id(), %error, "failed to purge the log");
     }
 }

@@ -1,12 +1,11 @@
-//! Watches whether this node was removed from its cluster while it was not heard. What the leader of the system group
-//! tells such a node comes before it; the node's log after it. Left to others: `/readyz` (`node/server`).
+//! Logs an error if this node learns that it was removed from the cluster while it was unreachable.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::routing::{REMOVED, Router};
 
-/// Watches until it is so.
+/// Polls until the node is removed.
 pub(crate) async fn watch(router: Arc<Router>) {
     let every = Duration::from_millis(router.limits.report_ms);
     while !router.is_removed() {

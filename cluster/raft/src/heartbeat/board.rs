@@ -1,6 +1,6 @@
-//! What was heard last from every node. Heartbeats come before it; leader look-ups, bootstrap and placement after it.
-//! Guarantees: the last word of each node, with the time it was heard; a member that is silent leads nothing. Left to
-//! others: what follows from it.
+//! Stores the latest heartbeat of every node, with the time it was received.
+//!
+//! Leader lookup, bootstrap and placement read from it. Leadership claims of silent nodes are ignored.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -15,15 +15,15 @@ use crate::clock::NodeTime;
 use crate::rpc::encoding;
 use crate::types::NodeId;
 
-/// Who leads a group: its incarnation, the term, the node.
+/// A group's leader: incarnation, term and node.
 pub type Leader = (Incarnation, u64, NodeId);
 
-/// This process, as its reports name it.
+/// The identity of this process in its reports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Process {
-    /// Which incarnation of the node.
+    /// The node's incarnation.
     pub incarnation: u32,
-    /// Drawn once.
+    /// A random number chosen at startup.
     pub number: u64,
 }
 
@@ -39,16 +39,16 @@ struct Book {
     /// From the last report of each node whose release sends it.
     health: BTreeMap<NodeId, Health>,
     cluster: Option<ClusterId>,
-    /// Another process that runs under this node's id.
+    /// The report of another process with this node's id.
     twin: Option<Report>,
-    /// The last word that this node was removed.
+    /// The latest notice that this node was removed.
     removal: Option<Removal>,
-    /// Versions of messages that this node cannot read.
+    /// Protocol versions seen on the bus that this node cannot decode.
     strange: BTreeSet<u8>,
 }
 
 impl Book {
-    /// Reports of members of this node's cluster that are not older than that.
+    /// Returns the reports from this node's cluster that are newer than `silent_after`.
     fn counting(&self, silent_after: Duration) -> impl Iterator<Item = &Heard<Report>> {
         self.reports.values().filter(move |heard| {
             Some(heard.what.cluster) == self.cluster && heard.at.elapsed() < silent_after
@@ -56,7 +56,7 @@ impl Book {
     }
 }
 
-/// What was heard last from every node.
+/// The latest heartbeat of every node.
 pub struct HeartbeatBoard {
     book: Mutex<Book>,
     heard: Notify,
@@ -69,7 +69,7 @@ pub struct HeartbeatBoard {
 }
 
 impl HeartbeatBoard {
-    /// Of node `local`, which has heard nobody. A report that is older than `silent_after` says nothing of who leads.
+    /// Creates an empty board for node `local`. Reports older than `silent_after` are ignored when looking up leaders.
     pub(super) fn new(
         local: NodeId,
         silent_after: Duration,
@@ -127,13 +127,13 @@ impl HeartbeatBoard {
         }
     }
 
-    /// Whether another process speaks as this node. What was late under way from an earlier incarnation does not
-    /// count: of two that run, the one whose incarnation is older hears the other.
+    /// Returns whether `report` comes from another process with this node's id. Delayed reports of earlier incarnations
+    /// are ignored, so of two running processes the older one detects the newer.
     fn is_twin(&self, report: &Report) -> bool {
         report.process != self.own.number && report.incarnation >= self.own.incarnation
     }
 
-    /// Another process that runs as this node, as far as it was heard: its name, and where.
+    /// Returns the name and address of another process with this node's id, if one was detected.
     #[must_use]
     pub fn twin(&self) -> Option<String> {
         let book = self.book();
@@ -141,19 +141,19 @@ impl HeartbeatBoard {
         Some(format!("`{}` at {}", info.name, info.http))
     }
 
-    /// The last word of a leader of the system group that this node was removed.
+    /// Returns the latest notice from the system leader that this node was removed.
     #[must_use]
     pub fn removal(&self) -> Option<Removal> {
         self.book().removal
     }
 
-    /// This process.
+    /// Returns the identity of this process.
     #[must_use]
     pub fn own(&self) -> Process {
         self.own
     }
 
-    /// A version of messages that others use and this node cannot read.
+    /// Returns the highest protocol version seen on the bus that this node cannot decode.
     #[must_use]
     pub fn strange_version(&self) -> Option<u8> {
         self.book().strange.last().copied()
@@ -164,23 +164,23 @@ impl HeartbeatBoard {
             tracing::warn!(
                 version,
                 own = encoding::VERSION,
-                "a node on this bus speaks a version that this one cannot read; it is not heard"
+                "ignoring a node on this bus that uses an unsupported protocol version"
             );
         }
     }
 
-    /// Waits until a node that is starting wants to know who is there.
+    /// Waits for a heartbeat from a node that is still starting and needs a prompt report.
     pub async fn asked(&self) {
         self.asked.notified().await;
     }
 
-    /// Waits for the next word of any node, at most that long.
+    /// Waits for the next heartbeat of any node, or until `at_most` has elapsed.
     pub async fn changed(&self, at_most: Duration) {
-        // Elapsed time is as good as a word: callers look again.
+        // Callers check their condition again after a timeout too.
         let _ = tokio::time::timeout(at_most, self.heard.notified()).await;
     }
 
-    /// Nodes without a cluster that were heard within that time.
+    /// Returns the nodes without a cluster that sent a heartbeat within `within`.
     #[must_use]
     pub fn seeking(&self, within: Duration) -> Vec<Seeking> {
         let book = self.book();
@@ -191,7 +191,7 @@ impl HeartbeatBoard {
         recent.map(|heard| heard.what.clone()).collect()
     }
 
-    /// The last report of every other member.
+    /// Returns the latest report of every other node.
     #[must_use]
     pub fn reports(&self) -> Vec<Report> {
         let book = self.book();
@@ -201,7 +201,7 @@ impl HeartbeatBoard {
             .collect()
     }
 
-    /// The reports of nodes that are not silent, whatever their cluster.
+    /// Returns the reports of nodes that are not silent, from any cluster.
     #[must_use]
     pub fn recent_reports(&self) -> Vec<Report> {
         let book = self.book();
@@ -210,13 +210,13 @@ impl HeartbeatBoard {
         recent.map(|heard| heard.what.clone()).collect()
     }
 
-    /// The health that another node reported last.
+    /// Returns the health that `node` last reported.
     #[must_use]
     pub fn health(&self, node: NodeId) -> Option<Health> {
         self.book().health.get(&node).cloned()
     }
 
-    /// Nodes that speak as members of this node's cluster now.
+    /// Returns the nodes that currently report as members of this node's cluster.
     #[must_use]
     pub fn speakers(&self) -> Vec<NodeId> {
         let book = self.book();
@@ -224,7 +224,7 @@ impl HeartbeatBoard {
         reports.map(|heard| heard.what.node).collect()
     }
 
-    /// The nodes that say that their clock is wrong.
+    /// Returns the nodes that report a skewed clock.
     #[must_use]
     pub fn wrong_clocks(&self) -> BTreeSet<NodeId> {
         let book = self.book();
@@ -233,13 +233,13 @@ impl HeartbeatBoard {
         wrong.map(|heard| heard.what.node).collect()
     }
 
-    /// The clocks, as far as they were heard.
+    /// Returns this node's view of the cluster's clocks.
     #[must_use]
     pub fn time(&self) -> &Arc<NodeTime> {
         &self.time
     }
 
-    /// How long a node has been silent; since this process began where it was never heard.
+    /// Returns the time since the last report of `node`, or since this process started if there was none.
     #[must_use]
     pub fn silence(&self, node: NodeId) -> Duration {
         let book = self.book();
@@ -249,7 +249,7 @@ impl HeartbeatBoard {
         }
     }
 
-    /// Whether a node can take work, by its last report: its disk is not full.
+    /// Returns false if `node` last reported a full disk.
     #[must_use]
     pub fn has_room(&self, node: NodeId) -> bool {
         let book = self.book();
@@ -257,7 +257,7 @@ impl HeartbeatBoard {
         heard.is_none_or(|heard| !heard.what.full)
     }
 
-    /// Units of a shard that a node has applied, and that its log holds, as it reported last.
+    /// Returns the applied entries and the log length that `node` last reported for `shard`.
     #[must_use]
     pub fn extent(&self, node: NodeId, shard: ShardId) -> Option<(u64, u64)> {
         let book = self.book();
@@ -266,7 +266,7 @@ impl HeartbeatBoard {
         Some((one.applied, one.held))
     }
 
-    /// Bytes that a node has of a snapshot of a shard that it is being sent, as it reported last.
+    /// Returns the bytes of an incoming snapshot that `node` last reported for `shard`.
     #[must_use]
     pub fn receiving(&self, node: NodeId, shard: ShardId) -> Option<u64> {
         let book = self.book();
@@ -278,7 +278,7 @@ impl HeartbeatBoard {
             .receiving
     }
 
-    /// What a shard took in a second, as its leader reported last; 0 where nobody leads it.
+    /// Returns the commands per second that the shard's leader last reported, or 0 if it has no leader.
     #[must_use]
     pub fn load_of(&self, shard: ShardId) -> u64 {
         let leader = self.leader_of(shard).map(|(.., node)| node);
@@ -288,12 +288,12 @@ impl HeartbeatBoard {
         one.map_or(0, |one| one.load)
     }
 
-    /// The cluster whose members' reports count from now on.
+    /// Sets the cluster whose reports are used from now on.
     pub fn set_cluster(&self, cluster: ClusterId) {
         self.book().cluster = Some(cluster);
     }
 
-    /// Who leads a shard, by the reports of members that are not silent, with the incarnation and the term.
+    /// Returns the leader of `shard` according to recent reports.
     #[must_use]
     pub fn leader_of(&self, shard: ShardId) -> Option<Leader> {
         let book = self.book();
@@ -305,7 +305,7 @@ impl HeartbeatBoard {
         all.max()
     }
 
-    /// The newest incarnation of the system group that a member told of.
+    /// Returns the newest incarnation of the system group in recent reports.
     #[must_use]
     pub fn system_incarnation(&self) -> Incarnation {
         let book = self.book();
@@ -314,7 +314,7 @@ impl HeartbeatBoard {
         all.max().unwrap_or(Incarnation(1))
     }
 
-    /// What the leader of the system group has applied, by its report.
+    /// Returns the number of entries that the system leader reports as applied.
     #[must_use]
     pub fn system_applied(&self) -> Option<u64> {
         let book = self.book();
@@ -324,7 +324,7 @@ impl HeartbeatBoard {
         last.map(|report| report.system.applied)
     }
 
-    /// Who leads the system group, by the reports, with the incarnation and the term.
+    /// Returns the leader of the system group according to recent reports.
     #[must_use]
     pub fn system_leader(&self) -> Option<Leader> {
         let book = self.book();

@@ -1,7 +1,7 @@
-//! What nodes tell everybody: that they look for their cluster, or how they are. Every node sends
-//! and hears it on the cluster's hello subject. Bootstrap, leader look-ups and placement come after
-//! it. Guarantees: the last word of each node, with the time it was heard. Left to others: what
-//! follows from it; a heartbeat that is lost is made up for by the next.
+//! Heartbeats that every node broadcasts on the cluster's `hello` subject, either to find a cluster or to report its
+//! status.
+//!
+//! Delivery is best effort: the next heartbeat replaces a lost one.
 
 mod board;
 mod report;
@@ -20,25 +20,25 @@ pub use board::{HeartbeatBoard, Leader, Process};
 pub(crate) use report::agreed;
 pub use report::{Health, Heartbeat, Removal, Report, Seeking, ShardReport, SystemReport, Weight};
 
-/// Has this node tell all others how it is, soon. Clones ring the same bell.
+/// Triggers an early status report from this node. Clones share the trigger.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ReportSoon(Arc<Notify>);
 
 impl ReportSoon {
-    /// There is something new to tell.
+    /// Requests a report.
     pub(crate) fn ring(&self) {
         self.0.notify_one();
     }
 
-    /// Waits until there is.
+    /// Waits until a report is requested.
     pub(crate) async fn rung(&self) {
         self.0.notified().await;
     }
 }
 
-/// The board, and the task that fills it; it stops when this is dropped.
+/// The heartbeat board and the task that updates it. Dropping it stops the task.
 pub struct Listening {
-    /// What was heard.
+    /// The received heartbeats.
     pub board: Arc<HeartbeatBoard>,
     task: JoinHandle<()>,
 }
@@ -49,10 +49,10 @@ impl Drop for Listening {
     }
 }
 
-/// Starts to listen to all nodes. A report that is older than `silent_after` says nothing of leads.
+/// Subscribes to the heartbeats of all nodes. Reports older than `silent_after` are ignored when looking up leaders.
 ///
 /// # Errors
-/// Where the bus refuses the subscription.
+/// Fails if the bus rejects the subscription.
 pub async fn listen(
     endpoint: &Endpoint,
     silent_after: Duration,
@@ -72,7 +72,7 @@ async fn receive(board: Arc<HeartbeatBoard>, mut subscription: Subscription) {
         match decode(&message.payload) {
             Ok((hello, health)) => board.hear(hello, health),
             Err(encoding::WireError::Version { found }) => board.note_strange(found),
-            Err(error) => tracing::debug!(%error, "a hello was not read"),
+            Err(error) => tracing::debug!(%error, "failed to decode a heartbeat"),
         }
     }
 }
@@ -90,7 +90,7 @@ pub(crate) async fn report(endpoint: &Endpoint, report: Report, health: Health) 
     publish(endpoint, payload).await;
 }
 
-/// Tells all nodes. A heartbeat that the bus does not take is made up for by the next.
+/// Broadcasts a heartbeat, best effort.
 pub async fn tell(endpoint: &Endpoint, hello: &Heartbeat) {
     publish(endpoint, encoding::encode(hello)).await;
 }
@@ -99,7 +99,7 @@ async fn publish(endpoint: &Endpoint, payload: Bytes) {
     let subject = endpoint.subjects.hello();
     let bus = &endpoint.buses.control;
     if let Err(error) = bus.publish(subject, Headers::default(), payload).await {
-        tracing::debug!(%error, "a hello was not sent");
+        tracing::debug!(%error, "failed to send a heartbeat");
     }
 }
 

@@ -1,5 +1,4 @@
-//! What a node tells all others of itself: that it looks for its cluster, or how it is. The node that sends it comes
-//! before it, the board of every other node after it. Left to others: when it is told.
+//! The wire format of heartbeats.
 
 use cluster::StateHash;
 use cluster::agreement::Agreement;
@@ -9,27 +8,27 @@ use transport::{ClusterId, Incarnation, ShardId};
 
 use crate::types::{NodeId, NodeInfo, Problem};
 
-/// One word of a node to all.
+/// A message that a node broadcasts to all nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Heartbeat {
-    /// It has no cluster yet.
+    /// The sender is looking for a cluster.
     Seeking(Seeking),
-    /// It is a member.
+    /// The status of a member.
     Report(Report),
-    /// It leads the system group, and hears a node that was removed. A release that does not know this word skips it.
+    /// A notice from the system leader to a removed node. Releases that do not know this variant ignore it.
     Removal(Removal),
 }
 
-/// A node speaks as a member that is none any more.
+/// A notice to a removed node that still reports as a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Removal {
-    /// That node.
+    /// The removed node.
     pub node: NodeId,
     /// The cluster that it was removed from.
     pub cluster: ClusterId,
-    /// Which incarnation of the system group says so.
+    /// The incarnation of the system group that issued the notice.
     pub incarnation: Incarnation,
-    /// The version of the members that it goes by.
+    /// The version of the system state that the notice is based on.
     pub version: u64,
 }
 
@@ -40,15 +39,15 @@ pub struct Seeking {
     pub node: NodeId,
     /// Its name and address.
     pub info: NodeInfo,
-    /// Proposals that it has made.
+    /// The number of bootstrap proposals that it has made.
     pub rounds: u64,
-    /// The proposal that it is promised to: proposer, round, cluster.
+    /// The bootstrap proposal that it has accepted: proposer, round and cluster.
     pub promise: Option<(NodeId, u64, ClusterId)>,
-    /// What its wall clock showed when it sent this, in nanoseconds since 1970.
+    /// Its wall clock at the time of sending, in Unix nanoseconds.
     pub clock: u64,
 }
 
-/// A member, and what it holds.
+/// The status of a member and its replicas.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
     /// The node.
@@ -57,23 +56,23 @@ pub struct Report {
     pub info: NodeInfo,
     /// Its cluster.
     pub cluster: ClusterId,
-    /// Which incarnation of the node.
+    /// The node's incarnation.
     pub incarnation: u32,
-    /// Drawn by its process: two of one id differ in it.
+    /// A random number that distinguishes two processes with the same node id.
     pub process: u64,
-    /// Whether it serves; a node that only starts has no say about the cluster's id.
+    /// Whether the node has finished starting. Only serving nodes establish which cluster is on the bus.
     pub serving: bool,
-    /// Whether its disk is full: it keeps its replicas, and takes no new work.
+    /// Whether its disk is full, so that it keeps its replicas but accepts no new work.
     pub full: bool,
     /// The system group.
     pub system: SystemReport,
     /// Its replicas.
     pub shards: Vec<ShardReport>,
-    /// Shards whose replica here was found to differ from the majority's and does not take part.
+    /// The shards whose local replica has diverged from the majority and no longer participates.
     pub fenced: Vec<ShardId>,
-    /// What its wall clock showed when it sent this, in nanoseconds since 1970.
+    /// Its wall clock at the time of sending, in Unix nanoseconds.
     pub clock: u64,
-    /// Whether it found that its clock is not that of the others.
+    /// Whether its clock is skewed beyond the limit.
     pub wrong_clock: bool,
 }
 
@@ -104,7 +103,7 @@ pub struct Weight {
 }
 
 impl Weight {
-    /// Whether this cluster gives way to `other`. A cluster with data never does.
+    /// Returns whether this cluster must yield to `other`. A cluster with data never yields.
     pub(crate) fn yields_to(self, other: Self) -> bool {
         !self.has_data && (other.has_data || other.members > self.members)
     }
@@ -113,44 +112,44 @@ impl Weight {
 /// A node's replica of the system group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SystemReport {
-    /// Which incarnation of it.
+    /// The group's incarnation.
     pub incarnation: Incarnation,
-    /// The term that it knows.
+    /// The replica's current term.
     pub term: u64,
-    /// Whether this node leads.
+    /// Whether this node is the leader.
     pub leads: bool,
-    /// Units applied.
+    /// The number of applied entries.
     pub applied: u64,
 }
 
-/// A replica.
+/// The status of a shard replica.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShardReport {
     /// The shard.
     pub shard: ShardId,
-    /// Which incarnation of it.
+    /// The shard's incarnation.
     pub incarnation: Incarnation,
-    /// The term that it knows.
+    /// The replica's current term.
     pub term: u64,
-    /// Whether this node leads.
+    /// Whether this node is the leader.
     pub leads: bool,
-    /// Units applied.
+    /// The number of applied entries.
     pub applied: u64,
-    /// Units that its log holds, whether committed or not.
+    /// The length of the log, including uncommitted entries.
     pub held: u64,
-    /// Bytes that came so far of a snapshot that it is being sent.
+    /// The bytes received so far of an incoming snapshot.
     pub receiving: Option<u64>,
-    /// Commands that it took in a second.
+    /// The commands applied per second.
     pub load: u64,
-    /// This replica's hash of the state at the last checkpoint, with the unit of that. A follower
-    /// says it only while no verdict is known.
+    /// The unit and state hash of this replica's last checkpoint. A follower reports it only until the verdict is
+    /// known.
     pub checkpoint: Option<(u64, StateHash)>,
-    /// Of the leader: the unit of the last verdict, and what the majority said; no hash where there
-    /// was no majority, and the shard has stopped.
+    /// On the leader, the unit of the last verdict and the majority's hash. The hash is absent if there was no majority
+    /// and the shard has halted.
     pub agreed: Option<(u64, Option<StateHash>)>,
 }
 
-/// A verdict as it is reported.
+/// Returns the last verdict in the form of `ShardReport::agreed`.
 pub(crate) fn agreed(agreement: &Agreement) -> Option<(u64, Option<StateHash>)> {
     (agreement.count > 0).then_some((agreement.unit, agreement.hash))
 }

@@ -1,8 +1,8 @@
-//! Pumps one channel: sends its parcels to the shard that takes them, in order, until that has
-//! them. The driver comes before it; the target's leader, here or on another node, after it.
-//! Guarantees: one batch at a time; what the target expects is what is sent next, from state where
-//! it is not at hand; how far it got is recorded in the source's log, lazily; parcels and records bring the
-//! last cut of the shard that they come from. Left to others: taking each parcel once (the target's `Deliver`).
+//! Sends the parcels of one channel to the target shard, in order, until the target has committed them.
+//!
+//! One batch is in flight at a time. The target's response determines the next parcel, which is read from the store if
+//! it is not buffered. Progress is recorded lazily in the source's log. Batches and acknowledgements carry the last
+//! backup cut of their shard. The target deduplicates (`Deliver`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,17 +20,17 @@ use transport::{Incarnation, ShardId};
 use super::{DriverParts, log_unreadable};
 use crate::spans;
 
-/// Parcels that an entry put into a channel.
+/// Parcels that an applied entry added to a channel.
 pub(super) struct Announced {
     pub(super) batch: ChannelBatch,
-    /// When the entry was applied, nanoseconds since 1970.
+    /// The time at which the entry was applied, in Unix nanoseconds.
     pub(super) at_unix_nanos: u64,
 }
 
 /// A channel's target: shard and incarnation.
 type Target = (ShardId, Incarnation);
 
-/// Sends what is announced, for as long as this node leads.
+/// Sends announced parcels while this node is the leader.
 pub(super) async fn run(
     parts: Arc<DriverParts>,
     target: Target,
@@ -53,7 +53,7 @@ pub(super) async fn run(
     while pump.step().await.is_some() {}
 }
 
-/// Parcels at hand, without gaps.
+/// A buffer of consecutive parcels.
 #[derive(Default)]
 struct Ready {
     first: u64,
@@ -66,7 +66,7 @@ impl Ready {
         self.first + self.parcels.len() as u64
     }
 
-    /// Adds what follows without a gap; what does not is read from state when its turn comes.
+    /// Buffers a batch if it is contiguous and fits. Other parcels are read from the store later.
     fn add(&mut self, batch: ChannelBatch, bytes_max: usize) {
         if self.parcels.is_empty() {
             self.first = batch.first;
@@ -78,7 +78,7 @@ impl Ready {
         self.parcels.extend(batch.parcels);
     }
 
-    /// Takes a batch that begins with `next`, where it is at hand.
+    /// Removes and returns a batch that starts at `next`, or nothing if that parcel is not buffered.
     fn take(&mut self, next: u64) -> Vec<Bytes> {
         if next < self.first || next >= self.end() {
             *self = Self::default();
@@ -106,25 +106,24 @@ struct Pump {
     target: Target,
     announced: mpsc::UnboundedReceiver<Announced>,
     ready: Ready,
-    /// Number of the parcel to be sent next; 0 before the first is known.
+    /// The number of the next parcel to send, or 0 before the first announcement.
     next: u64,
     /// One after the last parcel that was announced.
     end: u64,
-    /// Number of the last parcel that is recorded as taken.
+    /// The number of the last parcel recorded as delivered.
     acknowledged: u64,
     acknowledge_at: Option<Instant>,
     at_unix_nanos: u64,
-    /// The last cut of this shard that what was heard of knows.
+    /// The last cut of this shard seen in a batch.
     own_cut: u64,
-    /// The last cut of the target that it told.
+    /// The last cut that the target reported.
     target_cut: u64,
-    /// Whether state may have more than was announced: what a new leader is told of a channel that is far
-    /// behind is its first batch.
+    /// Whether the store may have unannounced parcels. A new leader is only notified of a channel's first batch.
     looks: bool,
 }
 
 impl Pump {
-    /// Does one thing. None when this node does not lead any more.
+    /// Performs one step. Returns `None` when leadership ends.
     async fn step(&mut self) -> Option<()> {
         while let Ok(announced) = self.announced.try_recv() {
             self.hear(announced);
@@ -150,7 +149,7 @@ impl Pump {
         Some(())
     }
 
-    /// Goes on with what state has beyond what was announced.
+    /// Loads unannounced parcels from the store.
     fn look(&mut self) {
         let (target, incarnation) = self.target;
         let reader = &*self.parts.reader;
@@ -181,16 +180,16 @@ impl Pump {
             .add(batch, self.parts.limits.channel_memory_bytes);
     }
 
-    /// Sends a batch, and takes from the answer what to send next.
+    /// Sends a batch and advances to the parcel that the target expects next.
     async fn send(&mut self) {
         let Some(parcels) = self.batch() else {
-            // Nothing from there on: all of it is acknowledged.
+            // The store has no parcels from here on, so all of them are acknowledged.
             self.next = self.end;
             return;
         };
         let spans = &self.parts.spans;
         let traced = spans.is_enabled().then(|| parcels.clone());
-        // A target that has made the cut needs no mark.
+        // A target that has already made the cut needs no marker.
         let cut = match self.own_cut > self.target_cut {
             true => self.own_cut,
             false => 0,
@@ -214,7 +213,7 @@ impl Pump {
                 self.taken(next);
             }
             other => {
-                tracing::debug!(target = %self.target.0, ?other, "a channel is sent again");
+                tracing::debug!(target = %self.target.0, ?other, "failed to deliver a channel batch; retrying");
                 let pause = Duration::from_millis(self.parts.limits.channel_retry_ms);
                 tokio::time::sleep(pause).await;
             }
@@ -224,7 +223,7 @@ impl Pump {
         }
     }
 
-    /// The next batch, from what is at hand or from state.
+    /// Returns the next batch, from the buffer or the store.
     fn batch(&mut self) -> Option<Vec<Bytes>> {
         let at_hand = self.ready.take(self.next);
         if !at_hand.is_empty() {
@@ -248,7 +247,7 @@ impl Pump {
         }
     }
 
-    /// The target has everything before `next`.
+    /// Records that the target has all parcels before `next`.
     fn taken(&mut self, next: u64) {
         self.next = next;
         if next > self.acknowledged + 1 && self.acknowledge_at.is_none() {

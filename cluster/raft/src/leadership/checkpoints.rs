@@ -1,8 +1,7 @@
-//! Has the shard's state hashed from time to time, and records what its replicas say. It runs beside
-//! the driver on every replica and acts only where that leads: the reports of the other nodes come
-//! before it, the shard's proposer after it. Guarantees: nothing is proposed where nothing was
-//! applied since; a checkpoint that an earlier leader left open is taken up; a shard that stopped
-//! goes on once a majority is known. Left to others: what a replica in the minority does.
+//! Periodically proposes a checkpoint, collects the replicas' state hashes, and logs the verdict.
+//!
+//! The task runs on every replica and acts only on the leader. An idle shard gets no checkpoints. A new leader
+//! completes an undecided checkpoint, and a halted shard resumes once a majority agrees.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,18 +15,18 @@ use transport::{NodeId, ShardId};
 
 use super::DriverParts;
 
-/// Proposes checkpoints and verdicts whenever this node leads.
+/// Proposes checkpoints and verdicts while this node is the leader.
 pub(crate) async fn run(parts: Arc<DriverParts>) {
     let every = Duration::from_millis(parts.limits.checkpoint_ms);
     let look = Duration::from_millis(parts.limits.agreement_look_ms);
-    // Up to which unit the state was hashed, or there was nothing else to hash.
+    // The unit up to which the state needs no further checkpoint.
     let mut hashed = parts.group.applied();
     let mut next = Instant::now() + every;
     let mut open = Open::default();
     loop {
         let leads = parts.group.leads();
         if !leads {
-            // What was awaited is for the next leader to settle.
+            // The next leader decides a pending checkpoint.
             open = Open::default();
         }
         match parts.standing.undecided().filter(|_| leads) {
@@ -46,24 +45,24 @@ pub(crate) async fn run(parts: Arc<DriverParts>) {
         next = Instant::now() + every;
         let before = parts.group.applied();
         if parts.group.leads() && !parts.standing.is_stopped() && before != hashed {
-            // Where it is not taken, the next time is soon enough.
+            // A failed proposal is retried at the next interval.
             let _ = parts.proposer.propose(vec![Command::Checkpoint]).await;
             hashed = own_unit(&parts, before);
         }
     }
 }
 
-/// The last unit, where it is the one that was just proposed and nothing came between: else what came is hashed next
-/// time.
+/// Returns the applied unit if only this task's own entry was applied since `before`. Otherwise returns `before`, so
+/// that the other entries get a checkpoint.
 fn own_unit(parts: &DriverParts, before: u64) -> u64 {
     let now = parts.group.applied();
     if now == before + 1 { now } else { before }
 }
 
-/// How soon a new leader takes up what the one before left open.
+/// The maximum delay before a new leader picks up an undecided checkpoint.
 const LOOK_FOR_LEAD: Duration = Duration::from_secs(2);
 
-/// The checkpoint that answers are awaited for, and since when.
+/// The checkpoint whose hashes are being collected, and when collection started.
 #[derive(Default)]
 struct Open {
     checkpoint: Option<(u64, Instant)>,
@@ -86,17 +85,16 @@ impl Open {
         }
     }
 
-    /// Says once that replicas differ, while it is not known which of them is wrong.
+    /// Warns once if the hashes differ and there is no majority yet.
     fn warn(&mut self, shard: ShardId, said: &BTreeMap<NodeId, StateHash>) {
         let hashes: BTreeSet<&StateHash> = said.values().collect();
         if hashes.len() > 1 && !self.has_warned {
             self.has_warned = true;
-            tracing::warn!(%shard, ?said, "replicas differ; the word of others is awaited");
+            tracing::warn!(%shard, ?said, "replica state hashes differ; waiting for the remaining replicas");
         }
     }
 
-    /// Whether the next checkpoint waits for this one: until there is a verdict, or none came of it
-    /// although it was late.
+    /// Returns whether this checkpoint blocks the next one. It does until it has a verdict or times out.
     fn is_awaited(&self, parts: &DriverParts) -> bool {
         let (open, undecided) = (self.checkpoint, parts.standing.undecided());
         let is_same = open.map(|(unit, _)| unit) == undecided.map(|(unit, _)| unit);
@@ -104,7 +102,7 @@ impl Open {
     }
 }
 
-/// Records a verdict, where what was said is enough for one. True where it did.
+/// Proposes a verdict if enough hashes are known. Returns whether it did.
 async fn settle(parts: &DriverParts, checkpoint: (u64, StateHash), open: &mut Open) -> bool {
     let (unit, own) = checkpoint;
     let said = said(parts, unit, own);
@@ -131,7 +129,7 @@ async fn settle(parts: &DriverParts, checkpoint: (u64, StateHash), open: &mut Op
     true
 }
 
-/// What each replica says of the state at that unit, as far as it was heard.
+/// Returns the state hashes that the replicas have reported for `unit`.
 fn said(parts: &DriverParts, unit: u64, own: StateHash) -> BTreeMap<NodeId, StateHash> {
     let router = &parts.router;
     let mut said = BTreeMap::from([(NodeId(router.endpoint.local), own)]);

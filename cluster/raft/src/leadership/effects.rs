@@ -1,7 +1,8 @@
-//! Makes requests to services for shards that keep them as version 1 of `vm::semantics` does; `requests` does for the
-//! others. The driver comes before it; a service on the bus, or one that is built in, and then the shard's proposer
-//! after it. Guarantees: a call ends within its deadline, with an answer, an acknowledgement or silence; the message
-//! id goes along as the service's idempotency key. Left to others: trying again with backoff (the shard's state).
+//! Performs service calls for shards that use the service queues of semantics version 1. `requests` serves later
+//! versions.
+//!
+//! A call ends within its deadline with a reply, an acknowledgement or no response. The message id is the idempotency
+//! key. The shard schedules retries.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +19,7 @@ use super::requests::{from_json, to_json};
 use super::{DriverParts, services};
 use crate::spans;
 
-/// Makes one call, when fewer than the bound are under way.
+/// Waits for a permit, then performs one call and records its result.
 pub(super) async fn perform(parts: Arc<DriverParts>, calls: Arc<Semaphore>, call: ServiceCall) {
     let Ok(_permit) = calls.acquire().await else {
         return;
@@ -27,13 +28,12 @@ pub(super) async fn perform(parts: Arc<DriverParts>, calls: Arc<Semaphore>, call
     record(parts, call, result).await;
 }
 
-/// Whether a call has to wait for those before it.
+/// Returns whether a call must wait for earlier ones.
 pub(super) fn is_ordered(call: &ServiceCall) -> bool {
     BuiltIn::of(call.service.name()).is_some_and(services::is_ordered)
 }
 
-/// Makes calls one after the other, in the order in which they were sent. What came of one is recorded
-/// while the next is made.
+/// Performs calls sequentially, in send order. Each result is recorded while the next call runs.
 pub(super) async fn run_ordered(
     parts: Arc<DriverParts>,
     mut calls: mpsc::UnboundedReceiver<ServiceCall>,
@@ -63,7 +63,7 @@ async fn call_once(parts: &DriverParts, call: &ServiceCall) -> EffectResult {
     result
 }
 
-/// A built-in service is asked once, and says everything by answers.
+/// Converts a call to a single-attempt request, so that a built-in service reports errors as replies.
 fn dispatch_of(call: &ServiceCall) -> Dispatch {
     Dispatch {
         service: call.service.clone(),
@@ -104,7 +104,7 @@ async fn record(parts: Arc<DriverParts>, call: ServiceCall, result: EffectResult
     parts.propose(Command::EffectDone(done)).await;
 }
 
-/// Asks a service on the bus. The text says why there is no answer, for the span.
+/// Calls a service on the bus. The string is the error for the span.
 async fn ask(parts: &DriverParts, call: &ServiceCall) -> (EffectResult, Option<String>) {
     match ask_bus(parts, call).await {
         Ok(result) => (result, None),
@@ -124,7 +124,7 @@ async fn ask_bus(parts: &DriverParts, call: &ServiceCall) -> Result<EffectResult
     let bus = &endpoint.buses.traffic;
     match bus.request(subject, headers, payload, deadline).await {
         Ok(answer) => read_answer(&answer),
-        // Asked again, it would be as large.
+        // A retry would be just as large.
         Err(error @ BusError::TooLarge { .. }) => Ok(EffectResult::TooLarge {
             reason: error.to_string(),
         }),

@@ -1,7 +1,7 @@
-//! Whether this node leads a shard, as the shard's machine is told it. Raft's metrics come before it, the machine and
-//! then the leader's work after it. Guarantees: leadership counts only once everything committed before it is
-//! applied; an incarnation that the shard map names begins before the shard takes work. Left to others: who is
-//! elected (openraft).
+//! Notifies a shard's state machine when this node gains or loses leadership.
+//!
+//! Leadership takes effect only after all previously committed entries are applied. A new incarnation from the shard
+//! map starts before the shard accepts work.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,12 +17,12 @@ use crate::state_machine::agreement::Standing;
 use crate::state_machine::host::Host;
 use crate::state_machine::shard::ShardProtocol;
 
-/// How long a new leader waits for its first entry to be applied, before it looks again.
+/// How long a new leader waits for its first entry to be applied before checking again.
 const LEAD_PATIENCE: Duration = Duration::from_millis(500);
 const LEAD_RETRY: Duration = Duration::from_millis(10);
 const LEAD_CHECK: Duration = Duration::from_secs(3600);
 
-/// Has the log begin the incarnation that the shard map says, where it has not, once this node leads.
+/// Proposes the start of `incarnation` until the shard's log has started it.
 pub(crate) async fn begin_incarnation(
     proposer: Proposer<ShardProtocol>,
     standing: Arc<Standing>,
@@ -31,14 +31,14 @@ pub(crate) async fn begin_incarnation(
     while standing.awaits_incarnation() {
         let command = Command::BeginLife(incarnation);
         if let Err(error) = proposer.propose(vec![command]).await {
-            tracing::debug!(%error, "an incarnation begins later");
+            tracing::debug!(%error, "failed to start the shard's incarnation; retrying");
             tokio::time::sleep(LEAD_RETRY).await;
         }
     }
 }
 
-/// Tells the machine whether this node leads. Leadership counts once everything committed before it
-/// is applied: only then is it known what is owed.
+/// Forwards leadership changes to the state machine. Pending actions can only be derived once all committed entries are
+/// applied.
 pub(crate) async fn follow(group: Group, host: Arc<Host>) {
     let mut metrics = group.raft().server_metrics();
     let mut leading_term = None;
@@ -75,12 +75,12 @@ async fn set_leading(group: &Group, host: &Arc<Host>, leading: bool) -> Result<(
     match host.with(move |machine| machine.set_leading(leading)).await {
         Ok(Ok(())) => Ok(()),
         Ok(Err(error)) => {
-            tracing::error!(group = %id, %error, "a leader cannot read what it owes; it steps aside");
+            tracing::error!(group = %id, %error, "the new leader cannot read its pending actions; stopping the replica");
             group.shutdown().await;
             Err(())
         }
         Err(error) => {
-            tracing::error!(group = %id, %error, "a leader cannot read what it owes; it steps aside");
+            tracing::error!(group = %id, %error, "the new leader cannot read its pending actions; stopping the replica");
             group.shutdown().await;
             Err(())
         }

@@ -1,7 +1,6 @@
-//! Has a shard follow the version of what scripts mean that the cluster has put in force, and the limits of turns
-//! that this node was given. The system group's state and the node's settings come before it, `Follow` and
-//! `Configure` in the shard's log after it. Guarantees: no version that a member of the cluster does not run. Left to
-//! others: putting a version in force (`placement`).
+//! Proposes the cluster's semantics version and this node's turn limits to a shard's log.
+//!
+//! The version comes from the system state, so every member supports it.
 
 use std::sync::Arc;
 
@@ -11,7 +10,7 @@ use cluster::{Command, SystemState};
 
 use super::{DriverParts, log_unreadable};
 
-/// Looks for as long as this node leads.
+/// Proposes changed settings while this node is the leader.
 pub(super) async fn run(parts: Arc<DriverParts>) {
     let mut states = parts.router.states.clone();
     loop {
@@ -27,7 +26,7 @@ pub(super) async fn run(parts: Arc<DriverParts>) {
     }
 }
 
-/// Background work as it is to be proposed: as a slice, once all members can apply one.
+/// Wraps background work in a slice if the semantics version supports slices.
 pub(super) fn background(parts: &DriverParts, command: Command) -> Command {
     match vm::semantics::schedules_fairly(parts.router.states.borrow().semantics) {
         true => command.sliced(),

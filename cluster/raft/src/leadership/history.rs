@@ -1,8 +1,7 @@
-//! Keeps a shard's history within its part of the node's bound: looks from time to time, and has the oldest
-//! forgotten by a command, so that all replicas keep the same. It runs beside the driver on every replica
-//! and acts only where that leads: the shard's own count comes before it, the proposer after it.
-//! Guarantees: one command at a time; where everything that may go is gone it says so once and rests.
-//! Left to others: which history is the oldest (`cluster`).
+//! Keeps a shard's history within its share of the node's size limit.
+//!
+//! The leader prunes the oldest history through log commands, one at a time, so that all replicas retain the same
+//! records. If nothing more can be pruned, it warns and backs off.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,13 +13,13 @@ use tokio::time::Instant;
 
 use super::{DriverParts, follow};
 
-/// What is left of the bound after history was forgotten, in percent: not every new step forgets one.
+/// The percentage of the limit to prune down to, so that not every new step triggers pruning.
 const KEPT_PERCENT: u64 = 90;
 
-/// How long a shard rests whose history does not fit although all that may go is gone.
+/// The backoff after history could not be pruned below the limit.
 const REST: Duration = Duration::from_secs(60);
 
-/// Prunes whenever this node leads. Ends at once where there is no bound.
+/// Prunes history while this node is the leader. Returns immediately if there is no limit.
 pub(crate) async fn run(parts: Arc<DriverParts>) {
     if parts.limits.history_bytes_max == 0 {
         return;
@@ -38,24 +37,24 @@ pub(crate) async fn run(parts: Arc<DriverParts>) {
                 if !prune(&parts, part).await {
                     tracing::warn!(
                         shard = %parts.shard, bytes = size.bytes, part,
-                        "history does not fit its part of the disk, and nothing more of it may go"
+                        "history exceeds the shard's share of the size limit, and nothing more can be pruned"
                     );
                     rests_until = Instant::now() + REST;
                 }
             }
             Ok(_) => {}
-            Err(error) => tracing::debug!(shard = %parts.shard, %error, "history is not measured"),
+            Err(error) => tracing::debug!(shard = %parts.shard, %error, "failed to measure the history size"),
         }
     }
 }
 
-/// The bytes of history that a shard of this node may keep now.
+/// Returns each local shard's share of the history limit, in bytes.
 fn part(parts: &DriverParts) -> u64 {
     let shards = parts.router.locals().len().max(1) as u64;
     parts.limits.history_bytes_max / shards
 }
 
-/// Forgets until enough is gone. False where nothing more may go.
+/// Prunes until the history is small enough. Returns false if nothing more can be pruned.
 async fn prune(parts: &DriverParts, part: u64) -> bool {
     let keep_bytes = part / 100 * KEPT_PERCENT;
     let (mut steps, mut in_walk) = (0, 0);
@@ -73,20 +72,20 @@ async fn prune(parts: &DriverParts, part: u64) -> bool {
                 // The shard has stopped.
                 _ => return true,
             },
-            // Another leads, or it is too busy: the next look goes on.
+            // Leadership was lost or the shard is overloaded. The next check continues.
             Err(_) => return true,
         };
         steps += pruned.steps;
         in_walk += pruned.steps;
         match pruned {
             Pruned { history_bytes, .. } if history_bytes <= keep_bytes => {
-                tracing::info!(shard = %parts.shard, steps, history_bytes, "old history was forgotten");
+                tracing::info!(shard = %parts.shard, steps, history_bytes, "old history pruned");
                 return true;
             }
             Pruned {
                 next: Some(next), ..
             } => from = Some(next),
-            // A walk is over, and the next finds more to halve.
+            // A pass is complete and made progress, so start another.
             Pruned { next: None, .. } if in_walk > 0 => in_walk = 0,
             Pruned { next: None, .. } => return false,
         }

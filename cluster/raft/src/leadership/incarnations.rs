@@ -1,6 +1,5 @@
-//! Tells another shard that this one began a new incarnation, and records what that one says. The driver comes
-//! before it, the other shard's `Meet` and this one's `Met` after it. Guarantees: it goes on until the
-//! shard's own log says that they have met. Left to others: the channels (`cluster`).
+//! Announces a shard's new incarnation to another shard (`Meet`) and records the response (`Met`), retrying until it
+//! succeeds.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +21,8 @@ pub(super) async fn meet(parts: Arc<DriverParts>, other: ShardId) {
             Ok(None) => return,
             Err(error) => return log_unreadable(parts.shard, "incarnations", &error),
         };
-        // Read after what is told. Also where no cut was made yet: the answer says that of the other shard.
+        // Read the cut after the announcement. Send it even if it is 0, because the response carries the other shard's
+        // cut.
         let cut = match query::last_cut(&*parts.reader) {
             Ok(cut) => cut,
             Err(error) => return log_unreadable(parts.shard, "incarnations", &error),
@@ -36,7 +36,7 @@ pub(super) async fn meet(parts: Arc<DriverParts>, other: ShardId) {
                         shard = %parts.shard,
                         source = %other,
                         messages = met.forgotten,
-                        "messages that the lost incarnation of this shard had taken are lost"
+                        "messages accepted by the previous incarnation of this shard were lost"
                     );
                 }
                 let met = marked(*cut, Command::Met(met.clone()));
@@ -44,14 +44,14 @@ pub(super) async fn meet(parts: Arc<DriverParts>, other: ShardId) {
                 return;
             }
             other => {
-                tracing::debug!(shard = %parts.shard, ?other, "a shard is told again of a new incarnation");
+                tracing::debug!(shard = %parts.shard, ?other, "failed to announce the new incarnation to a shard; retrying");
                 tokio::time::sleep(pause).await;
             }
         }
     }
 }
 
-/// The incarnation that a shard is in, or will be in soon, by the shard map.
+/// Returns a shard's current or upcoming incarnation according to the shard map.
 fn incarnation_of(parts: &DriverParts, shard: ShardId) -> Incarnation {
     let state = parts.router.states.borrow();
     let assignment = state.shards.get(&shard);

@@ -1,8 +1,7 @@
-//! What the leader of a shard does after commit: pump channels, fire timers, perform effects,
-//! publish outputs, go on with queued work. The shard's machine comes before it, other shards, the
-//! bus and the shard's own proposer after it. Guarantees: it begins with what is owed by state,
-//! acts only while this node leads, and losing any of its work loses nothing. Left to others:
-//! recording that something was done (commands that it proposes).
+//! The driver: performs a shard leader's actions after commit.
+//!
+//! It sends parcels, fires timers, calls services, publishes outputs and continues queued work. It runs only while this
+//! node is the leader. A new leader derives the pending actions from the state, so no work is lost on failover.
 
 mod channels;
 pub(crate) mod checkpoints;
@@ -45,53 +44,52 @@ use crate::state_machine::shard::{DriverEvent, ShardProtocol};
 use channels::Announced;
 use requests::Requests;
 
-/// What a driver works with.
+/// The dependencies of a shard's driver.
 pub struct DriverParts {
     /// The shard.
     pub shard: ShardId,
-    /// Which incarnation of it.
+    /// The shard's incarnation.
     pub incarnation: Incarnation,
-    /// Its group.
+    /// The raft group.
     pub group: Group,
-    /// Its own commands go here.
+    /// The proposer for the driver's own commands.
     pub proposer: Proposer<ShardProtocol>,
-    /// Its state.
+    /// Read access to the shard's state.
     pub reader: Arc<dyn StateReader>,
-    /// Finds other shards.
+    /// The router to other shards.
     pub router: Arc<Router>,
-    /// Bounds.
+    /// The driver's limits.
     pub limits: Arc<DriverLimits>,
-    /// For spans.
+    /// The clock for spans.
     pub clock: Arc<dyn Clock>,
-    /// Makes HTTP requests.
+    /// The client for `Http` requests.
     pub http: Arc<dyn HttpClient>,
-    /// Says what workers reach on the bus.
+    /// The permissions of workers on the bus.
     pub reach: Arc<dyn Reach>,
     /// Shard time, for timers.
     pub time: Arc<ShardTime>,
-    /// Where spans go.
+    /// The sink for message spans.
     pub spans: Arc<dyn SpanSink>,
-    /// Where this replica stands in the agreement.
+    /// This replica's status in the comparison of state hashes.
     pub standing: Arc<Standing>,
-    /// Counts what workers do.
+    /// The worker statistics.
     pub activity: Arc<Activity>,
 }
 
 impl DriverParts {
-    /// Proposes a command until it is committed or this node leads no longer. Only for commands
-    /// that may be committed more than once.
+    /// Proposes a command until it is committed or leadership is lost. The command must be idempotent.
     async fn propose(&self, command: Command) {
         self.propose_all(&[command]).await;
     }
 
-    /// As [`DriverParts::propose`], for commands that stay together.
+    /// Like [`DriverParts::propose`], for several commands in one entry.
     async fn propose_all(&self, commands: &[Command]) {
         loop {
             match self.proposer.propose(commands.to_vec()).await {
                 Ok(_) => return,
                 Err(ProposeError::NotLeader { .. }) if !self.group.leads() => return,
                 Err(error) => {
-                    tracing::debug!(shard = %self.shard, %error, "a driver proposes again");
+                    tracing::debug!(shard = %self.shard, %error, "driver proposal failed; retrying");
                     tokio::time::sleep(Duration::from_millis(self.limits.propose_retry_ms)).await;
                 }
             }
@@ -103,19 +101,19 @@ impl DriverParts {
 fn log_unreadable(shard: ShardId, what: &str, error: &QueryError) {
     match error {
         QueryError::Store(StoreError::Closed { .. }) => {
-            tracing::debug!(%shard, what, "a replica was closed while its leader read it");
+            tracing::debug!(%shard, what, "replica closed while the leader was reading it");
         }
-        error => tracing::error!(%shard, what, %error, "a leader cannot read its shard's state"),
+        error => tracing::error!(%shard, what, %error, "the leader cannot read the shard's state"),
     }
 }
 
-/// Follows the events of a shard until its machine is gone.
+/// Processes a shard's driver events until its state machine is dropped.
 pub async fn run(parts: Arc<DriverParts>, mut events: mpsc::UnboundedReceiver<DriverEvent>) {
     let mut lead = None;
     while let Some(event) = events.recv().await {
         match event {
             DriverEvent::Lead(owed) => {
-                tracing::debug!(shard = %parts.shard, owed = owed.len(), "drives a shard");
+                tracing::debug!(shard = %parts.shard, owed = owed.len(), "shard driver started");
                 let now = parts.clock.unix_nanos();
                 let begun = lead.insert(Leadership::start(&parts));
                 begun.take(owed, (now, now));
@@ -134,7 +132,7 @@ pub async fn run(parts: Arc<DriverParts>, mut events: mpsc::UnboundedReceiver<Dr
     }
 }
 
-/// Goes on with queued work: one proposal at a time, however often it is asked for.
+/// Proposes `Continue` for queued work. Requests made during a proposal are coalesced.
 async fn go_on(parts: Arc<DriverParts>, more: Arc<Notify>) {
     loop {
         more.notified().await;
@@ -143,7 +141,7 @@ async fn go_on(parts: Arc<DriverParts>, more: Arc<Notify>) {
     }
 }
 
-/// The tasks of one lead; they stop when it is dropped.
+/// The tasks of one term of leadership. Dropping it aborts them.
 struct Leadership {
     parts: Arc<DriverParts>,
     tasks: JoinSet<()>,
@@ -181,7 +179,7 @@ impl Leadership {
         }
     }
 
-    /// Starts what actions ask for, in order.
+    /// Starts the actions in order.
     fn take(&mut self, actions: Vec<Action>, times: (u64, u64)) {
         while self.tasks.try_join_next().is_some() {}
         self.parts.activity.note(&actions);
@@ -192,7 +190,7 @@ impl Leadership {
                     self.timer.send_replace(Some(at_ms));
                 }
                 Action::Perform(call) if effects::is_ordered(&call) => {
-                    // The task ends with this lead.
+                    // The receiver lives as long as this leadership.
                     let _ = self.ordered.send(call);
                 }
                 Action::Perform(call) => {
@@ -204,7 +202,7 @@ impl Leadership {
                 Action::Forget(request) => self.requests.forget(request),
                 Action::Continue => self.more.notify_one(),
                 Action::Output(output) => {
-                    // The task ends with this lead.
+                    // The receiver lives as long as this leadership.
                     let _ = self.outputs.send(output);
                 }
                 Action::Turn(turn) => {
@@ -224,10 +222,10 @@ impl Leadership {
                 }
                 Action::RunEnded(_) | Action::Replied(_) => {}
                 Action::LeftOut { run, works } => {
-                    tracing::info!(%run, %works, "a schedule started no run, because one still works");
+                    tracing::info!(%run, %works, "schedule skipped a run because the previous one is still running");
                 }
                 Action::Missed { first, last, count } => {
-                    tracing::warn!(%first, %last, count, "a schedule missed times; `troupe schedules backfill` starts their runs");
+                    tracing::warn!(%first, %last, count, "schedule missed runs; start them with `troupe schedules backfill`");
                 }
                 Action::Meet(other) => {
                     self.tasks
@@ -245,7 +243,7 @@ impl Leadership {
             tasks.spawn(channels::run(Arc::clone(parts), channel, announced));
             announce
         });
-        // The pump ends with this lead.
+        // The receiver lives as long as this leadership.
         let _ = pump.send(Announced {
             batch,
             at_unix_nanos,

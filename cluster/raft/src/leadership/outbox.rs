@@ -1,6 +1,6 @@
-//! Publishes what root instances emit, for programs that follow it on the bus. The driver comes
-//! before it, subscribers after it. Guarantees: the values of one shard are published in order, by
-//! its leader. Left to others: what was missed (the instance's output is kept and can be read).
+//! Publishes the outputs of root instances on the bus, in order within a shard.
+//!
+//! Delivery is best effort. A subscriber that missed an output can read it from the instance.
 
 use std::sync::Arc;
 
@@ -11,14 +11,14 @@ use transport::{BusError, Headers};
 use super::DriverParts;
 use super::requests::to_json;
 
-/// Publishes what comes, for as long as this node leads.
+/// Publishes outputs while this node is the leader.
 pub(super) async fn run(parts: Arc<DriverParts>, mut emitted: mpsc::UnboundedReceiver<OutputNews>) {
     let endpoint = &parts.router.endpoint;
     while let Some(output) = emitted.recv().await {
         let payload = match to_json(&output.body) {
             Ok(payload) => payload,
             Err(reason) => {
-                tracing::warn!(instance = %output.instance, reason, "an output was not published");
+                tracing::warn!(instance = %output.instance, reason, "failed to publish an output");
                 continue;
             }
         };
@@ -32,7 +32,7 @@ pub(super) async fn run(parts: Arc<DriverParts>, mut emitted: mpsc::UnboundedRec
                 "an output is too large for the bus; it can be read over HTTP"
             ),
             Err(error) => {
-                tracing::debug!(instance = %output.instance, %error, "an output was not published");
+                tracing::debug!(instance = %output.instance, %error, "failed to publish an output");
             }
         }
     }

@@ -1,8 +1,8 @@
-//! Makes the requests of a shard to services, and brings what comes of them into the log. The shard's dispatchers come
-//! before it; services on the bus and built-in ones, and then the shard's proposer, after it. Guarantees: a request
-//! is made as long as the shard wants it, and no longer; an answer is recorded whichever attempt it belongs to; who
-//! answers by a request is told when that is on a quorum's disks, and whether anybody waited.
-//! Left to others: queues, order, backoff (the shard's state).
+//! Sends a shard's service requests and records the services' reports in its log.
+//!
+//! A request is attempted only while the shard still needs it. A reply is recorded regardless of the attempt it belongs
+//! to. A service that asks for confirmation gets it once a quorum has flushed the reply, and learns whether the call
+//! was still open. The shard owns the queues, the ordering and the backoff.
 
 mod admission;
 mod bus;
@@ -26,7 +26,7 @@ use crate::errors::ProposeError;
 use crate::spans;
 pub(super) use reading::{from_json, to_json};
 
-/// The requests of one lead. They end when it is dropped.
+/// The service requests of one term of leadership. Dropping it aborts them.
 pub(super) struct Requests {
     parts: Arc<DriverParts>,
     open: Arc<Open>,
@@ -37,17 +37,17 @@ pub(super) struct Requests {
     tasks: JoinSet<()>,
 }
 
-/// Requests on the bus that wait for a word.
+/// The bus requests that are waiting for a report.
 struct Open {
     listens: watch::Sender<bool>,
     waiting: Mutex<BTreeMap<MessageId, mpsc::UnboundedSender<Sign>>>,
 }
 
-/// What a request that waits is told.
+/// A notification to a waiting attempt.
 enum Sign {
-    /// Something was heard of it, which is being recorded. The text is of an error.
+    /// A report arrived and is being recorded. Contains the error message, if it is an error.
     Heard(Option<String>),
-    /// Nobody listens to its subject.
+    /// The request's subject has no subscribers.
     Nobody,
 }
 
@@ -74,7 +74,7 @@ impl Requests {
         }
     }
 
-    /// Makes a request.
+    /// Starts an attempt of a request.
     pub(super) fn ask(&mut self, request: Dispatch) {
         while self.tasks.try_join_next().is_some() {}
         let parts = Arc::clone(&self.parts);
@@ -93,7 +93,7 @@ impl Requests {
         }
     }
 
-    /// Nobody waits for a request any more.
+    /// Aborts a request that the shard no longer needs.
     pub(super) fn forget(&mut self, request: MessageId) {
         #[cfg(feature = "mutants")]
         if self.parts.limits.sends_withdrawn {
@@ -109,7 +109,7 @@ impl Open {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// What is told of a request from now on. An earlier attempt is told no more.
+    /// Subscribes to a request's notifications, replacing any earlier attempt.
     fn expect(&self, request: MessageId) -> mpsc::UnboundedReceiver<Sign> {
         let (signs, told) = mpsc::unbounded_channel();
         self.lock().insert(request, signs);
@@ -123,14 +123,14 @@ impl Open {
             Sign::Nobody => waiting.get(&request).cloned(),
         };
         if let Some(signs) = signs {
-            // Who waited may have gone with its attempt.
+            // The attempt may have ended already.
             let _ = signs.send(sign);
         }
     }
 }
 
-/// Performs requests to built-in services that keep the order, one after the other. What came of one is recorded
-/// while the next is performed.
+/// Performs the requests to an ordered built-in service sequentially. Each result is recorded while the next request
+/// runs.
 async fn run_ordered(
     parts: Arc<DriverParts>,
     service: BuiltIn,
@@ -147,7 +147,7 @@ async fn run_ordered(
             if is_over || !matches!(word, Word::Silence { .. }) {
                 break Some(word);
             }
-            // What comes behind it waits too, and so keeps its place.
+            // Later requests wait too, which preserves the order.
             tokio::time::sleep(Duration::from_millis(parts.limits.service_look_ms)).await;
         };
         if let Some(word) = word {
@@ -167,7 +167,7 @@ async fn perform_once(parts: &DriverParts, service: BuiltIn, request: &Dispatch)
     word
 }
 
-/// Counts one attempt where it failed, and exports its span.
+/// Counts a failed attempt, and exports the attempt's span.
 fn note_attempt(parts: &DriverParts, request: &Dispatch, start: u64, error: Option<String>) {
     if let (Some(from), Some(_)) = (&request.from, &error) {
         parts.activity.note_service_error(from);
@@ -179,7 +179,7 @@ fn note_attempt(parts: &DriverParts, request: &Dispatch, start: u64, error: Opti
     }
 }
 
-/// Brings what was heard into the log. Whether anybody waited for it; nothing where this node leads no longer.
+/// Commits a service's report. Returns whether the call was still open, or `None` if leadership was lost.
 async fn record(parts: &DriverParts, request: MessageId, word: Word) -> Option<bool> {
     let command = Command::Heard(Heard { request, word });
     loop {
@@ -190,7 +190,7 @@ async fn record(parts: &DriverParts, request: MessageId, word: Word) -> Option<b
             }
             Err(ProposeError::NotLeader { .. }) if !parts.group.leads() => return None,
             Err(error) => {
-                tracing::debug!(shard = %parts.shard, %error, "what a service said is proposed again");
+                tracing::debug!(shard = %parts.shard, %error, "failed to record a service report; retrying");
                 tokio::time::sleep(Duration::from_millis(parts.limits.propose_retry_ms)).await;
             }
         }

@@ -1,6 +1,4 @@
-//! Fires timers: waits until the next is due in shard time and proposes that it is. The driver
-//! comes before it, the shard's proposer after it. Guarantees: nothing is fired before it is due;
-//! what is due stays due until it is committed. Left to others: which timers there are (state).
+//! Waits until the shard's next timer is due in shard time, then proposes `TimerFired` until it is committed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,10 +8,10 @@ use tokio::sync::watch;
 
 use super::DriverParts;
 
-/// Longest wait without a look at shard time, which may be slewed while this waits.
+/// The longest sleep before shard time is read again, because it may be slewed meanwhile.
 const STEP_MS: u64 = 1_000;
 
-/// Fires what is armed; each new value replaces the one before. Ends when nobody can arm any more.
+/// Fires the timer in `due`; each new value replaces the previous one. Returns when the sender is dropped.
 pub(super) async fn run(parts: Arc<DriverParts>, mut due: watch::Receiver<Option<u64>>) {
     loop {
         let at_ms = *due.borrow_and_update();
@@ -21,7 +19,7 @@ pub(super) async fn run(parts: Arc<DriverParts>, mut due: watch::Receiver<Option
         let armed = match left_ms {
             Some(0) => {
                 parts.propose(Command::TimerFired).await;
-                // What is left is armed anew by the entry that fired these.
+                // The entry that fired these timers arms the next one.
                 due.changed().await
             }
             Some(left_ms) => {

@@ -1,7 +1,6 @@
-//! Hands the leads of this node to others: when it leaves, has no room left on its disk, or a wrong
-//! clock. `node`, `disk_space` and `clock` come before it, raft's own transfer after it. Guarantees:
-//! only a voter that is not silent and has room is asked, one with a right clock before others, then the
-//! one that is least behind. Left to others: where leads belong (`placement`).
+//! Transfers leadership away from this node when it stops, its disk is full, or its clock is skewed.
+//!
+//! The target is a responsive voter with free disk space. A correct clock is preferred, then the smallest lag.
 
 use std::time::Duration;
 
@@ -12,20 +11,19 @@ use crate::group::Group;
 use crate::routing::Router;
 use crate::types::NodeId;
 
-/// How long the other node has to take a lead over.
+/// The timeout of a leadership transfer.
 pub(crate) const PATIENCE: Duration = Duration::from_millis(1_000);
 
-/// What is asked of the clock of whoever takes a lead over.
+/// The requirement on the clock of the new leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Clocks {
-    /// A right one is preferred.
+    /// A correct clock is preferred.
     Preferred,
-    /// Only a right one will do.
+    /// A correct clock is required.
     Required,
 }
 
-/// Hands over every lead that another node can take. Returns those that were not, with the node that
-/// did not take them.
+/// Transfers every leadership that has an eligible target. Returns the failed transfers.
 pub(crate) async fn all(router: &Router, clocks: Clocks) -> Vec<(Group, NodeId, GroupError)> {
     let locals = router.locals();
     let groups = locals.iter().map(|local| local.group.clone());
@@ -36,7 +34,7 @@ pub(crate) async fn all(router: &Router, clocks: Clocks) -> Vec<(Group, NodeId, 
     left.into_iter().flatten().collect()
 }
 
-/// Hands the lead of one group over, where this node has it. Returns who did not take it, and why.
+/// Transfers the leadership of one group if this node has it. On failure, returns the target and the error.
 pub(crate) async fn one(
     router: &Router,
     group: Group,
@@ -52,7 +50,7 @@ pub(crate) async fn one(
     }
 }
 
-/// Who should take the lead of a group over from this node.
+/// Chooses the next leader of a group.
 fn successor(router: &Router, group: &Group, clocks: Clocks) -> Option<NodeId> {
     let silent = Duration::from_millis(router.limits.silent_ms);
     let wrong = router.board.wrong_clocks();

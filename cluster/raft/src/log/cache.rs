@@ -1,7 +1,6 @@
-//! The bytes of recent entries, so that replication and apply do not read the disk. The handle
-//! fills it and reads take from it. Guarantees: for each group it holds an unbroken run that ends
-//! with the last entry; what waits for its flush is never evicted. Left to others: the order of
-//! entries; it is told what was truncated and purged.
+//! Caches recent entries, so that replication and apply need not read the disk.
+//!
+//! Each group's cached entries are consecutive and end with its last entry. Unflushed entries are never evicted.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -9,7 +8,7 @@ use bytes::Bytes;
 
 use super::GroupId;
 
-/// Stale marks of eviction order that are tolerated before they are swept.
+/// The number of stale items tolerated in the eviction queue before it is compacted.
 const STALE_MARKS: usize = 1024;
 
 #[derive(Debug, Default)]
@@ -28,7 +27,7 @@ impl Run {
 #[derive(Debug, Default)]
 pub(super) struct Cache {
     runs: BTreeMap<GroupId, Run>,
-    /// Entries in the order of arrival; those that are gone leave a mark behind.
+    /// The eviction queue, in arrival order. It may contain entries that were already removed.
     order: VecDeque<(GroupId, u64)>,
     entries: usize,
     bytes: u64,
@@ -59,7 +58,7 @@ impl Cache {
         run.entries.get(slot as usize).cloned()
     }
 
-    /// Forgets the entries from `index` on.
+    /// Removes the entries from `index` on.
     pub(super) fn truncate_from(&mut self, group: GroupId, index: u64) {
         let Some(run) = self.runs.get_mut(&group) else {
             return;
@@ -72,7 +71,7 @@ impl Cache {
         }
     }
 
-    /// Forgets the entries up to and with `index`.
+    /// Removes the entries up to and including `index`.
     pub(super) fn purge_to(&mut self, group: GroupId, index: u64) {
         let Some(run) = self.runs.get_mut(&group) else {
             return;
@@ -91,7 +90,8 @@ impl Cache {
         self.runs.remove(&group);
     }
 
-    /// Evicts the oldest entries until at most `bytes_max` are held, but none that `is_waiting`.
+    /// Evicts the oldest entries until at most `bytes_max` remain, stopping at the first for which `is_waiting` is
+    /// true.
     pub(super) fn evict(&mut self, bytes_max: u64, is_waiting: impl Fn(GroupId, u64) -> bool) {
         while self.bytes > bytes_max
             && let Some((group, index)) = self.order.front().copied()

@@ -1,7 +1,7 @@
-//! What the head of every segment repeats of all groups, so that older segments can go: vote,
-//! purge and committed mark, and which entries there are. The writer keeps it as of its last
-//! record; replay reads it. Guarantees: after a checkpoint nothing before it is needed but the
-//! entries that it names. Left to others: where those entries are.
+//! The checkpoint record at the start of each segment, which makes older segments removable.
+//!
+//! It repeats each group's vote, purge marker, commit marker and index range. Of the records before it, only the
+//! entries in those ranges are still needed.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::GroupId;
 use super::state::{Group, Marks};
 
-/// A group as of some record of the log.
+/// A group's state as of the last written record.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Written {
     pub(super) marks: Marks,
@@ -30,7 +30,7 @@ impl Written {
         }
     }
 
-    /// Entries from `first` up to, without, `next` were written.
+    /// Records that the entries `first..next` were written.
     pub(super) fn append(&mut self, first: u64, next: u64) {
         if self.first == self.next {
             self.first = first;
@@ -60,7 +60,7 @@ struct StoredGroup {
     next: u64,
 }
 
-/// The payload of a checkpoint.
+/// Encodes the payload of a checkpoint.
 pub(super) fn encode(written: &BTreeMap<GroupId, Written>) -> Vec<u8> {
     let groups: Vec<StoredGroup> = written
         .iter()
@@ -76,14 +76,14 @@ pub(super) fn encode(written: &BTreeMap<GroupId, Written>) -> Vec<u8> {
     postcard::to_stdvec(&groups).expect("lists of numbers and bytes always encode")
 }
 
-/// Brings the groups to the state that a checkpoint describes. An entry that it names and that
-/// was not seen is absent until it is found further on.
+/// Applies a checkpoint to the groups. Entries in its ranges that were not seen yet are marked absent until a later
+/// record supplies them.
 pub(super) fn apply(
     groups: &mut BTreeMap<GroupId, Group>,
     payload: &[u8],
 ) -> Result<(), &'static str> {
     let stored: Vec<StoredGroup> =
-        postcard::from_bytes(payload).map_err(|_| "a checkpoint does not decode")?;
+        postcard::from_bytes(payload).map_err(|_| "cannot decode a checkpoint")?;
     for stored in stored {
         let group = groups.entry(GroupId(stored.group)).or_default();
         group.marks.vote = stored.vote;
@@ -99,7 +99,7 @@ pub(super) fn apply(
 }
 
 impl Group {
-    /// Drops the entries up to and with `index`, while the log is replayed.
+    /// Drops the entries up to and including `index` during replay.
     pub(super) fn purge(&mut self, index: u64, marker: Bytes) {
         self.index.purge_to(index);
         self.marks.purge(index, marker);

@@ -1,7 +1,7 @@
-//! How raft's own things are stored: entries, votes, log ids, memberships, each as a version byte
-//! and own structs in postcard. The storage adapter and raft's network use it. Guarantees: nothing
-//! in it follows from openraft's types, and decoding never panics. Left to others: the command
-//! bytes inside an entry, which are copied as they are.
+//! Encodes entries, votes, log ids and memberships for the log and the network.
+//!
+//! Each is a version byte followed by a postcard struct defined here, so the format is independent of openraft's types.
+//! Command bytes are copied unchanged. Decoding never panics.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,23 +15,23 @@ use crate::types::{
 /// Version of every encoding in this file.
 const VERSION: u8 = 1;
 
-/// Why stored bytes do not decode.
+/// An error from decoding stored bytes.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EncodingError {
-    /// Another format version.
-    #[error("E-log-encoding: {what} has version {found}, this binary reads {VERSION}")]
+    /// The format version is unsupported.
+    #[error("E-log-encoding: {what} has format version {found}, but this build reads version {VERSION}")]
     Version {
-        /// What was to be decoded.
+        /// The kind of value being decoded.
         what: &'static str,
         /// The version byte.
         found: u8,
     },
-    /// Not what it should be.
-    #[error("E-log-encoding: {what} does not decode: {cause}")]
+    /// The bytes are malformed.
+    #[error("E-log-encoding: cannot decode {what}: {cause}")]
     Malformed {
-        /// What was to be decoded.
+        /// The kind of value being decoded.
         what: &'static str,
-        /// What went wrong.
+        /// The decoder's error.
         cause: String,
     },
 }
@@ -69,7 +69,7 @@ struct MembershipRecord {
     nodes: Vec<NodeRecord>,
 }
 
-/// What an entry holds. The command's bytes follow the head, so that they need no copy to decode.
+/// The kind of an entry. Command bytes follow the header, so that they can be decoded without a copy.
 #[derive(Serialize, Deserialize)]
 enum PayloadRecord {
     Blank,
@@ -84,7 +84,7 @@ struct EntryHead {
     payload: PayloadRecord,
 }
 
-/// Encodes an entry without its index, which stands beside it.
+/// Encodes an entry without its index, which is stored separately.
 #[must_use]
 pub fn encode_entry(entry: &Entry) -> Bytes {
     let (payload, data) = match &entry.payload {
@@ -129,7 +129,7 @@ pub fn decode_entry(index: u64, bytes: &Bytes) -> Result<Entry, EncodingError> {
     })
 }
 
-/// The payload that a stored entry names; none where it names none, or is no entry.
+/// Returns the external payload that a stored entry refers to, if any.
 #[must_use]
 pub(super) fn named_payload(bytes: &[u8]) -> Option<Reference> {
     let (head, rest) = decode_front::<EntryHead>("a log entry", bytes).ok()?;
@@ -248,7 +248,7 @@ fn encode<T: Serialize>(value: &T, room_behind: usize) -> Vec<u8> {
     postcard::to_extend(value, bytes).expect("numbers, text and lists always encode")
 }
 
-/// Decodes what stands in front; returns how many bytes are left behind it.
+/// Decodes a value from the start of `bytes`, and returns it with the number of remaining bytes.
 fn decode_front<'a, T: Deserialize<'a>>(
     what: &'static str,
     bytes: &'a [u8],

@@ -1,31 +1,29 @@
-//! Why the log refuses. These come out of `handle`, `read` and `recovery` and reach a user through
-//! the node. Guarantees: each has a stable code and says what, where and what to do. Left to
-//! others: who is told.
+//! The errors of the log. Each has a stable code.
 
 use std::io;
 
 use super::GroupId;
 
-/// An error of the log. Cheap to clone: one failure answers every request that waits.
+/// An error of the log. It is cloneable because one failure is reported to every pending request.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum LogError {
     /// A record that had been flushed cannot be read back.
     #[error(
-        "E-log-corrupt: the raft log is damaged in {file} at offset {offset}: {reason}. Nothing \
-         was changed. Restore the file, or remove this node's data folder and let it join anew"
+        "E-log-corrupt: the raft log is damaged in {file} at offset {offset}: {reason}. Nothing was changed. \
+         Restore the file, or remove this node's data directory and let it rejoin"
     )]
     Corrupt {
-        /// The segment file, within the log's folder.
+        /// The segment file, relative to the log directory.
         file: String,
         /// Byte offset of the first damaged record.
         offset: u64,
-        /// What is wrong there.
+        /// A description of the damage.
         reason: String,
     },
     /// A segment belongs to another node.
     #[error(
-        "E-log-foreign: {file} was written by node {found}, this is node {expected}. Two nodes \
-         must not share a data folder, and a log must not be copied between nodes"
+        "E-log-foreign: {file} was written by node {found}, but this is node {expected}. Two nodes must not share \
+         a data directory, and a log must not be copied between nodes"
     )]
     Foreign {
         /// The segment file.
@@ -35,40 +33,40 @@ pub enum LogError {
         /// The node that opens the log.
         expected: u64,
     },
-    /// A segment has a format that this binary does not know.
+    /// A segment has an unsupported format version.
     #[error(
-        "E-log-version: {file} has format version {found}, this binary reads version {expected}. \
-         Start the binary that wrote it"
+        "E-log-version: {file} has format version {found}, but this build reads version {expected}. Start the \
+         Troupe version that wrote it"
     )]
     Version {
         /// The segment file.
         file: String,
         /// The version in its header.
         found: u16,
-        /// The version that is known here.
+        /// The supported version.
         expected: u16,
     },
-    /// There is too little room on the disk. Nothing was written.
+    /// The disk has too little free space. Nothing was written.
     #[error(
-        "E-disk-full: the disk of the raft log has {free_bytes} bytes free and needs \
-         {needed_bytes}. Nothing was written; reads go on. Free some room"
+        "E-disk-full: the disk of the raft log has {free_bytes} bytes free and needs {needed_bytes}. Nothing was \
+         written, and reads still work. Free some disk space"
     )]
     DiskFull {
-        /// What is free.
+        /// The free space.
         free_bytes: u64,
-        /// What must be free for an append to be accepted.
+        /// The free space required to accept an append.
         needed_bytes: u64,
     },
-    /// A write or flush failed before. Nobody knows what is on the medium, so nothing is retried.
+    /// An earlier write or flush failed. The disk's content is unknown, so nothing is retried.
     #[error(
-        "E-log-poisoned: the raft log stopped after a failure: {cause}. Nothing was acknowledged \
-         since. Check the disk, then restart the node"
+        "E-log-poisoned: the raft log stopped after a failure: {cause}. Nothing has been acknowledged since. \
+         Check the disk, then restart the node"
     )]
     Poisoned {
         /// The failure that stopped the log.
         cause: String,
     },
-    /// An entry is larger than one write may be.
+    /// An entry exceeds the size of one write.
     #[error("E-log-entry-size: an entry of {bytes} bytes exceeds the limit of {limit_bytes}")]
     EntrySize {
         /// The entry's size as stored.
@@ -76,9 +74,9 @@ pub enum LogError {
         /// The limit.
         limit_bytes: u64,
     },
-    /// An append would leave a hole or overwrite.
+    /// An append would leave a gap or overwrite entries.
     #[error(
-        "E-log-order: group {group} was given the entry {found}, the next one has index {expected}"
+        "E-log-order: cannot append entry {found} to group {group}; the next index is {expected}"
     )]
     Order {
         /// The group.
@@ -94,23 +92,23 @@ pub enum LogError {
     /// The limits contradict each other.
     #[error("E-log-limits: {contradiction}")]
     Limits {
-        /// Which ones, and how.
+        /// A description of the conflict.
         contradiction: String,
     },
-    /// The disk refused something else.
+    /// Any other I/O error.
     #[error("E-log-io: {action} {file} failed: {cause}")]
     Io {
-        /// What was attempted.
+        /// The operation that failed.
         action: &'static str,
-        /// On which file.
+        /// The file.
         file: String,
-        /// What the medium reported.
+        /// The operating system's error.
         cause: String,
     },
 }
 
 impl LogError {
-    /// The stable code, as it stands in the message.
+    /// Returns the stable error code that starts the message.
     #[must_use]
     pub fn code(&self) -> &'static str {
         match self {

@@ -1,11 +1,10 @@
-//! What is on disk: the header of a segment and the frame of a record. The writer frames, recovery
-//! and reads parse. Guarantees: a frame that parses was written whole into this very use of the
-//! file (the checksum starts from the header's), so that a reused file never shows old records.
-//! Left to others: which records follow which.
+//! The on-disk format of segment headers and records.
 //!
-//! All numbers are little endian. A segment: 64 bytes of header, then batches without gaps. A
-//! batch is what one write holds: a `Batch` record with its number, then the others. A record:
-//! length of the body (u32), checksum (u32), body: kind (u8), group (u64), index (u64), payload.
+//! Record checksums are seeded from the segment header, so stale records in a reused file never parse.
+//!
+//! All numbers are little-endian. A segment is a 64-byte header followed by contiguous batches. A batch is one write: a
+//! numbered `Batch` record, then its other records. A record is the body length (u32), a checksum (u32) and the body:
+//! kind (u8), group (u64), index (u64), payload.
 
 use crc32fast::Hasher;
 
@@ -24,22 +23,22 @@ const MAGIC: [u8; 8] = *b"TRPRAFTL";
 const FRAME_BYTES: usize = 8;
 const BODY_BYTES_MIN: usize = RECORD_BYTES - FRAME_BYTES;
 
-/// The header of a segment: which file of which node this is.
+/// The header of a segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct SegmentHeader {
-    /// Numbers the segments of a log without gaps, from 1; a reused file gets a new one.
+    /// The segment's number, consecutive from 1. A reused file gets a new one.
     pub(super) sequence: u32,
     /// The node that writes this log.
     pub(super) node: u64,
-    /// When the segment was made, as the node counts time.
+    /// The time at which the log that created the segment was opened.
     pub(super) stamp: u64,
     /// Length of the file.
     pub(super) segment_bytes: u32,
-    /// The largest write that was allowed when it was written: how far a torn write reaches.
+    /// The write size limit when the segment was created, which bounds a torn write.
     pub(super) write_bytes_max: u32,
 }
 
-/// Why a header does not parse.
+/// An error from parsing a header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum HeaderFault {
     /// Not a header, or a damaged one.
@@ -83,14 +82,14 @@ impl SegmentHeader {
         })
     }
 
-    /// Where the checksums of this segment's records start from. Without the header's own
-    /// checksum: over data and its checksum, the checksum is always the same.
+    /// Returns the checksum seed for this segment's records. It excludes the header's own checksum, because a CRC over
+    /// data plus its CRC is constant.
     pub(super) fn seed(&self) -> u32 {
         crc32fast::hash(&self.encode()[..60])
     }
 
-    /// Eight bytes that stand in every `Batch` record of this use of the file, to find later
-    /// batches behind a damaged record.
+    /// Returns the marker stored in every `Batch` record of this segment. Recovery searches for it to find batches
+    /// after a damaged record.
     pub(super) fn mark(&self) -> u64 {
         let header = self.encode();
         let half = |salt: u32| {
@@ -102,7 +101,7 @@ impl SegmentHeader {
     }
 }
 
-/// What a record says.
+/// The type of a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub(super) enum Kind {
@@ -112,9 +111,9 @@ pub(super) enum Kind {
     Entry = 2,
     /// An entry rewritten from an older segment; truncates nothing.
     Moved = 3,
-    /// The entries from `index` on are gone.
+    /// Removes the entries from `index` on.
     Truncate = 4,
-    /// The entries up to and with `index` are gone; the payload is the group's marker.
+    /// Removes the entries up to and including `index`. The payload is the purge marker.
     Purge = 5,
     /// The group's vote.
     Vote = 6,
@@ -122,7 +121,7 @@ pub(super) enum Kind {
     Committed = 7,
     /// Vote, purge and committed mark of all groups.
     Checkpoint = 8,
-    /// The group is gone, with all it had.
+    /// Removes the group and all its data.
     Forget = 9,
 }
 
@@ -160,7 +159,7 @@ impl Record {
     }
 }
 
-/// What a `Batch` record holds besides its number.
+/// The payload of a `Batch` record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct BatchHead {
     /// Equal to the segment's mark.
@@ -189,7 +188,7 @@ impl BatchHead {
     }
 }
 
-/// Bytes that a record with this payload takes.
+/// Returns the size of a record with this payload.
 pub(super) fn record_bytes(payload_bytes: usize) -> usize {
     RECORD_BYTES + payload_bytes
 }
@@ -215,7 +214,7 @@ pub(super) fn frame(
     buffer[start + 4..start + FRAME_BYTES].copy_from_slice(&checksum.to_le_bytes());
 }
 
-/// The record at `at`, or nothing if there is none that is whole.
+/// Parses the record at `at`. Returns `None` if it is incomplete or corrupt.
 pub(super) fn parse(buffer: &[u8], at: usize, seed: u32) -> Option<Record> {
     let frame = buffer.get(at..at + FRAME_BYTES)?;
     let body_bytes = u32_at(frame, 0) as usize;
@@ -236,10 +235,10 @@ pub(super) fn parse(buffer: &[u8], at: usize, seed: u32) -> Option<Record> {
     })
 }
 
-/// The first whole `Batch` record of this segment behind `from` with a number above `number`.
+/// Returns the offset of the first intact `Batch` record after `from` whose number exceeds `number`.
 ///
-/// A batch is written only after the one before it was flushed: such a record proves that
-/// everything before it had been flushed.
+/// A batch is written only after the previous one is flushed, so such a record proves that everything before it was
+/// flushed.
 pub(super) fn find_later_batch(
     buffer: &[u8],
     from: usize,
@@ -267,7 +266,7 @@ pub(super) fn find_later_batch(
 fn find(haystack: &[u8], needle: &[u8; 8]) -> Option<usize> {
     let mut at = 0;
     while at < haystack.len() {
-        // Most of what is searched is a file's unused rest.
+        // Most of the searched range is the zero-filled end of the file.
         let chunk = &haystack[at..haystack.len().min(at + ZEROS.len())];
         if chunk.len() == ZEROS.len() && is_zero(chunk) {
             at += chunk.len() - (needle.len() - 1);
@@ -288,7 +287,7 @@ fn find(haystack: &[u8], needle: &[u8; 8]) -> Option<usize> {
 
 const ZEROS: [u8; 4096] = [0; 4096];
 
-/// True if there is nothing but zeros.
+/// Returns whether all bytes are zero.
 pub(super) fn is_zero(bytes: &[u8]) -> bool {
     bytes
         .chunks(ZEROS.len())
@@ -314,22 +313,22 @@ fn u64_at(bytes: &[u8], at: usize) -> u64 {
     u64::from_le_bytes(number)
 }
 
-/// The name of a segment's file.
+/// Returns the file name of a segment.
 pub(super) fn segment_name(sequence: u32) -> String {
     format!("raft-{sequence:010}.log")
 }
 
-/// The name of a file that waits to become segment `sequence`, or was a segment.
+/// Returns the name of a spare file: a future or a retired segment.
 pub(super) fn spare_name(sequence: u32) -> String {
     format!("spare-{sequence:010}.log")
 }
 
-/// The sequence in a segment's file name.
+/// Parses the sequence number from a segment's file name.
 pub(super) fn segment_sequence(name: &str) -> Option<u32> {
     sequence_between(name, "raft-")
 }
 
-/// The number in a spare's file name.
+/// Parses the sequence number from a spare's file name.
 pub(super) fn spare_sequence(name: &str) -> Option<u32> {
     sequence_between(name, "spare-")
 }

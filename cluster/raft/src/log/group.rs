@@ -1,8 +1,7 @@
-//! One group's view of the node's log, as openraft wants it. A group's raft core calls it; the
-//! shared log comes after it. Guarantees: an append is reported, and a vote returned, only after
-//! their flush; truncations and purges are in force at once and durable with the next flush (which
-//! every later acknowledgement waits for); a read for replication is bounded in bytes. Left to
-//! others: the state machine.
+//! Implements openraft's log storage for one group on the node's shared log.
+//!
+//! Appends and votes complete only after their flush. Truncations and purges take effect immediately and become durable
+//! with the next flush, which precedes any later acknowledgement. Reads for replication are limited in size.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Debug};
@@ -25,7 +24,7 @@ use crate::types::{
     Entry, LeaderId, LogId, Membership, NodeInfo, Payload, ReplicaId, TypeConfig, Vote,
 };
 
-/// The log of one group. Clones are the same log; a clone is also the reader.
+/// A cloneable handle to the log of one group. It also serves as the log reader.
 pub struct GroupLog<R> {
     log: Log,
     group: GroupId,
@@ -33,7 +32,7 @@ pub struct GroupLog<R> {
 }
 
 impl<R> GroupLog<R> {
-    /// The group's part of a node's log.
+    /// Creates the handle for `group`.
     #[must_use]
     pub fn new(log: Log, group: GroupId) -> Self {
         Self {
@@ -73,12 +72,13 @@ impl<R> Debug for GroupLog<R> {
 }
 
 impl<R: AsyncRuntime> GroupLog<R> {
-    /// Drops entries that stand where the state has others: of what a quorum has, the state here may be durable
-    /// before the log is, and a crash then brings back what had been replaced. Nobody was told that this node has
-    /// what it lost.
+    /// Drops log entries that conflict with the applied state.
+    ///
+    /// The state may become durable before the local log does, so a crash can resurrect entries that had been replaced.
+    /// The lost replacements were never acknowledged by this node.
     ///
     /// # Errors
-    /// What the log reports.
+    /// Fails if the log has failed.
     pub async fn give_way(&mut self, applied: LogId) -> io::Result<()> {
         let log = self.log.group_state(self.group);
         let is_purged = log.purged.is_some_and(|(index, _)| index >= applied.index);
@@ -89,18 +89,18 @@ impl<R: AsyncRuntime> GroupLog<R> {
         if stored.first().is_some_and(|entry| entry.log_id == applied) {
             return Ok(());
         }
-        tracing::warn!(group = %self.group, %applied, "the log ends with entries that were replaced; they are dropped");
+        tracing::warn!(group = %self.group, %applied, "dropping log entries that conflict with the applied state");
         let dropped = Box::new(drop);
         self.log.truncate_from(self.group, applied.index, dropped)?;
         self.purge(applied).await
     }
 
-    /// Makes `replica` the only member of the group, by its own word, after everything that the log holds:
-    /// for a group whose other members are gone. It votes for itself in a term that nobody else has.
-    /// Durable when it returns. The group must not run here.
+    /// Forces `replica` to be the only member of a group that has lost its quorum. The group must be stopped.
+    ///
+    /// Votes for `replica` in a new term, appends a membership entry, and returns once both are durable.
     ///
     /// # Errors
-    /// What the log reports.
+    /// Fails if the log has failed.
     pub async fn claim(&mut self, replica: ReplicaId, info: NodeInfo) -> io::Result<()> {
         let last = self.get_log_state().await?.last_log_id;
         let voted = self
@@ -122,7 +122,7 @@ impl<R: AsyncRuntime> GroupLog<R> {
         };
         let (tell, flushed) = oneshot::channel();
         let done = Box::new(move |outcome| {
-            // Whoever waited is gone; the entry is written all the same.
+            // The entry is written even if the caller is gone.
             let _ = tell.send(outcome);
         });
         let encoded = vec![encode_entry(&entry)];
@@ -159,7 +159,7 @@ impl<R: AsyncRuntime> RaftLogReader<TypeConfig<R>> for GroupLog<R> {
     {
         let (from, to) = bounds(&range);
         let reader = self.clone();
-        // A part at a time: a long tail after a restart need not be in memory at once.
+        // Read in chunks, so that a long tail after a restart is not loaded at once.
         let parts = stream::unfold(Some(from), move |from| {
             let part = from.map(|from| reader.read(from, to, reader.log.read_bytes_max()));
             std::future::ready(match part {
@@ -204,7 +204,7 @@ impl<R: AsyncRuntime> RaftLogStorage<TypeConfig<R>> for GroupLog<R> {
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
         let (tell, flushed) = oneshot::channel();
         let done = Box::new(move |outcome| {
-            // Nobody may wait any more; the vote is saved all the same.
+            // The vote is saved even if the caller is gone.
             let _ = tell.send(outcome);
         });
         self.log.save_vote(self.group, encode_vote(vote), done)?;
@@ -269,7 +269,7 @@ impl<R: AsyncRuntime> RaftLogStorage<TypeConfig<R>> for GroupLog<R> {
     }
 }
 
-/// A range as from (inclusive) and to (exclusive).
+/// Converts a range to an inclusive start and an exclusive end.
 fn bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
     let from = match range.start_bound() {
         Bound::Included(from) => *from,

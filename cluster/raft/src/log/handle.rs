@@ -1,7 +1,7 @@
-//! The handle to a node's log: where the storage adapter of a group puts requests in and takes
-//! state out. The queue and the writer come after it. Guarantees: a request that is refused changed
-//! nothing and its completion is not called; one that is accepted is readable at once and completed
-//! exactly once, in the order of acceptance within its group. Left to others: reading entries.
+//! The handle through which groups submit requests to the node's log.
+//!
+//! A rejected request changes nothing, and its completion is not called. An accepted request is readable immediately
+//! and completes exactly once, in acceptance order within its group.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -17,7 +17,7 @@ use super::state::{Group, Operation, Request, Shared, State};
 use super::{GroupId, LogError};
 use crate::types::Reference;
 
-/// What the log holds of a group besides its entries.
+/// A group's metadata in the log.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct GroupState {
     /// Index of the first entry; meaningless if there is none.
@@ -45,12 +45,12 @@ impl fmt::Debug for Log {
 }
 
 impl Log {
-    /// Appends consecutive entries, the first with index `first`. They are readable on return and
-    /// durable when `done` is called.
+    /// Appends consecutive entries starting at index `first`. They are readable on return and durable when `done` is
+    /// called.
     ///
     /// # Errors
-    /// `Order` if `first` is not the next index (a group without entries and without a purge takes
-    /// any), `EntrySize`, `DiskFull`, `Poisoned`, `Closed`. Then nothing was changed.
+    /// `Order` if `first` is not the next index (an empty, unpurged group accepts any), `EntrySize`, `DiskFull`,
+    /// `Poisoned`, `Closed`.
     pub fn append(
         &self,
         group: GroupId,
@@ -62,11 +62,11 @@ impl Log {
         self.append_decided(group, first, entries, done)
     }
 
-    /// As `append`, also into the reserve of a full disk: raft has decided on these entries, and
-    /// would stop for good if they were refused. Proposals are held back by `check_accepting`.
+    /// Like `append`, but may use the disk's reserve. Raft has already accepted these entries and would stop
+    /// permanently if they were rejected, so proposals are throttled earlier, by `check_accepting`.
     ///
     /// # Errors
-    /// As for `append`; `DiskFull` never.
+    /// As for `append`, except `DiskFull`.
     pub fn append_decided(
         &self,
         group: GroupId,
@@ -97,11 +97,10 @@ impl Log {
         Ok(())
     }
 
-    /// Drops the entries from index `from` on. They are gone on return, durably when `done` is
-    /// called.
+    /// Drops the entries from index `from` on. This takes effect on return and is durable when `done` is called.
     ///
     /// # Errors
-    /// `Poisoned`, `Closed`. Then nothing was changed.
+    /// `Poisoned`, `Closed`.
     pub fn truncate_from(
         &self,
         group: GroupId,
@@ -120,11 +119,11 @@ impl Log {
         })
     }
 
-    /// Drops the entries up to and with `index`, and remembers `marker` for them. The next entry
-    /// has at least `index + 1`.
+    /// Drops the entries up to and including `index`, and stores `marker` for them. The next index is at least `index +
+    /// 1`.
     ///
     /// # Errors
-    /// `Poisoned`, `Closed`. Then nothing was changed.
+    /// `Poisoned`, `Closed`.
     pub fn purge(
         &self,
         group: GroupId,
@@ -148,7 +147,7 @@ impl Log {
     /// Replaces the group's vote.
     ///
     /// # Errors
-    /// `Poisoned`, `Closed`. Then nothing was changed.
+    /// `Poisoned`, `Closed`.
     pub fn save_vote(&self, group: GroupId, vote: Bytes, done: Completion) -> Result<(), LogError> {
         self.change(group, done, |state| {
             state.groups.entry(group).or_default().marks.vote = Some(vote.clone());
@@ -156,11 +155,11 @@ impl Log {
         })
     }
 
-    /// Replaces the group's committed mark. It costs no flush: it goes out with the next write, or
-    /// when the log is closed. A crash may bring an older one back.
+    /// Replaces the group's commit marker. It is written with the next batch or on close, so a crash may restore an
+    /// older one.
     ///
     /// # Errors
-    /// `Poisoned`, `Closed`. Then nothing was changed.
+    /// `Poisoned`, `Closed`.
     pub fn save_committed(&self, group: GroupId, committed: Option<Bytes>) -> Result<(), LogError> {
         let mut state = self.shared.lock();
         state.check_writable()?;
@@ -169,10 +168,10 @@ impl Log {
         Ok(())
     }
 
-    /// Drops everything of a group: it has left this node.
+    /// Removes all data of a group.
     ///
     /// # Errors
-    /// `Poisoned`, `Closed`. Then nothing was changed.
+    /// `Poisoned`, `Closed`.
     pub fn forget(&self, group: GroupId, done: Completion) -> Result<(), LogError> {
         self.change(group, done, |state| {
             let dropped = match state.groups.remove(&group) {
@@ -185,13 +184,13 @@ impl Log {
         })
     }
 
-    /// The groups that the log has something of, sorted.
+    /// Returns the groups that have data in the log, sorted.
     #[must_use]
     pub fn groups(&self) -> Vec<GroupId> {
         self.shared.lock().groups.keys().copied().collect()
     }
 
-    /// What the log holds of a group; empty if nothing.
+    /// Returns a group's metadata, or the default for an unknown group.
     #[must_use]
     pub fn group_state(&self, group: GroupId) -> GroupState {
         let state = self.shared.lock();
@@ -207,7 +206,7 @@ impl Log {
         }
     }
 
-    /// The payloads that the entries of all groups name: what must be kept beside the log.
+    /// Returns the external payloads that any entry refers to, which must be retained.
     #[must_use]
     pub fn payloads(&self) -> BTreeSet<Reference> {
         let state = self.shared.lock();
@@ -215,7 +214,7 @@ impl Log {
         all.flat_map(|group| group.index.payloads()).collect()
     }
 
-    /// The payloads that the entries of one group name. Its state names none: it has what was applied.
+    /// Returns the external payloads that one group's entries refer to. Applied state never refers to any.
     #[must_use]
     pub fn payloads_of(&self, group: GroupId) -> BTreeSet<Reference> {
         let state = self.shared.lock();
@@ -223,17 +222,17 @@ impl Log {
         group.map_or_else(BTreeSet::new, |group| group.index.payloads().collect())
     }
 
-    /// Whether appends are accepted. Whoever proposes should ask before, since an append that
-    /// raft has already decided on cannot be refused without stopping its group.
+    /// Checks whether appends are accepted. Call it before proposing, because rejecting an append that raft has
+    /// accepted stops the group.
     ///
     /// # Errors
-    /// `DiskFull`, `Poisoned` or `Closed`: why not.
+    /// `DiskFull`, `Poisoned` or `Closed`.
     pub fn check_accepting(&self) -> Result<(), LogError> {
         self.check_space()?;
         self.shared.lock().check_writable()
     }
 
-    /// Why the log takes no entries for want of room, where that is so.
+    /// Returns the error message if the disk is too full to accept appends.
     #[must_use]
     pub fn shortage(&self) -> Option<String> {
         match self.check_accepting() {
@@ -242,18 +241,18 @@ impl Log {
         }
     }
 
-    /// Looks at the free room now; `check_accepting` says what follows from it.
+    /// Measures the free disk space, which updates the result of `check_accepting`.
     pub fn measure_space(&self) {
         self.shared.measure_space();
     }
 
-    /// Most bytes that one read for replication should ask for.
+    /// Returns the size limit of one read for replication.
     #[must_use]
     pub fn read_bytes_max(&self) -> u64 {
         self.shared.config.limits.read_bytes_max
     }
 
-    /// What was counted so far.
+    /// Returns the log's counters.
     #[must_use]
     pub fn statistics(&self) -> LogStatistics {
         let state = self.shared.lock();
@@ -263,7 +262,7 @@ impl Log {
         }
     }
 
-    /// Lets the writer finish what is queued and stop. Later requests are refused as `Closed`.
+    /// Makes the writer finish the queued requests and stop. Later requests fail with `Closed`.
     pub fn close(&self) {
         self.shared.lock().closing = true;
         self.shared.work.notify_all();
@@ -271,7 +270,7 @@ impl Log {
         self.shared.waker.wake();
     }
 
-    /// Asks the disk again once it was short; otherwise costs nothing.
+    /// Measures the disk again only if it was full, so the normal case costs nothing.
     fn check_space(&self) -> Result<(), LogError> {
         if self.shared.lock().shortage.is_none() {
             return Ok(());
@@ -321,7 +320,7 @@ impl State {
         })
     }
 
-    /// Queues an append, in parts that fit into one write each; the last part completes it.
+    /// Queues an append in parts that each fit in one write. The last part carries the completion.
     fn accept_append(
         &mut self,
         group: GroupId,

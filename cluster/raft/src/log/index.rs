@@ -1,6 +1,5 @@
-//! Where the entries of one group are: twelve bytes for each. The handle and replay change it,
-//! reads and relief look into it. Guarantees: the entries are consecutive; those not yet flushed
-//! are the last ones. Left to others: the entries' bytes, and counting what is live in a segment.
+//! The in-memory index of a group's entries, with twelve bytes per entry. Entries are consecutive, and unflushed ones
+//! come last.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -8,19 +7,19 @@ use smallvec::SmallVec;
 
 use crate::types::Reference;
 
-/// Where an entry's record is.
+/// The position of an entry's record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Location {
-    /// Sequence of the segment; 0 while the entry waits for its flush, or is absent.
+    /// The segment's sequence number, or 0 if the entry is unflushed or absent.
     pub(super) segment: u32,
-    /// Offset of the record; while it waits, the ticket of its request.
+    /// The record's offset, or the ticket of its request while it is unflushed.
     pub(super) offset: u32,
     /// Bytes of the record, its frame included.
     pub(super) length: u32,
 }
 
 impl Location {
-    /// A hole, only while the log is replayed.
+    /// A gap, which exists only during replay.
     pub(super) const ABSENT: Self = Self {
         segment: 0,
         offset: 0,
@@ -44,7 +43,7 @@ impl Location {
     }
 }
 
-/// How many flushed records, and bytes of them, died in each segment.
+/// The count and size of dropped flushed records, per segment.
 #[derive(Debug, Default)]
 pub(super) struct Dropped(SmallVec<[(u32, u64, u64); 2]>);
 
@@ -63,7 +62,7 @@ impl Dropped {
         }
     }
 
-    /// (segment, records, bytes); a segment may come more than once.
+    /// Iterates over (segment, records, bytes). A segment may occur more than once.
     pub(super) fn iter(&self) -> impl Iterator<Item = (u32, u64, u64)> + '_ {
         self.0.iter().copied()
     }
@@ -75,7 +74,7 @@ pub(super) struct GroupIndex {
     /// Index of the first entry, or of the next one if there is none.
     first: u64,
     slots: VecDeque<Location>,
-    /// The payloads that entries name.
+    /// The external payloads that entries refer to, by index.
     named: BTreeMap<u64, Reference>,
 }
 
@@ -98,7 +97,7 @@ impl GroupIndex {
         self.slots.get(slot as usize).copied()
     }
 
-    /// Replaces the location of an entry that is there.
+    /// Replaces the location of an existing entry.
     pub(super) fn set(&mut self, index: u64, location: Location) {
         if let Some(slot) = index.checked_sub(self.first)
             && let Some(known) = self.slots.get_mut(slot as usize)
@@ -107,7 +106,7 @@ impl GroupIndex {
         }
     }
 
-    /// Lets an empty index go on at `index`.
+    /// Sets the next index of an empty group.
     pub(super) fn start_at(&mut self, index: u64) {
         debug_assert!(self.slots.is_empty(), "only an empty index can be moved");
         self.first = index;
@@ -117,7 +116,7 @@ impl GroupIndex {
         self.slots.push_back(location);
     }
 
-    /// Notes what the entry at `index` names; what an entry at its place named before is forgotten.
+    /// Sets or clears the external payload that the entry at `index` refers to.
     pub(super) fn name(&mut self, index: u64, named: Option<Reference>) {
         match named {
             Some(reference) => drop(self.named.insert(index, reference)),
@@ -125,7 +124,7 @@ impl GroupIndex {
         }
     }
 
-    /// The payloads that its entries name, in their order.
+    /// Returns the referenced payloads in entry order.
     pub(super) fn payloads(&self) -> impl Iterator<Item = Reference> + '_ {
         self.named.values().copied()
     }
@@ -143,7 +142,7 @@ impl GroupIndex {
         dropped
     }
 
-    /// Drops the entries up to and with `index`; the next one is at least `index + 1`.
+    /// Drops the entries up to and including `index`. The next index is at least `index + 1`.
     pub(super) fn purge_to(&mut self, index: u64) -> Dropped {
         let mut dropped = Dropped::default();
         let first = index.saturating_add(1);
@@ -162,7 +161,7 @@ impl GroupIndex {
         dropped
     }
 
-    /// Drops the entries that still wait for their flush; they are the last ones.
+    /// Drops the unflushed entries.
     pub(super) fn drop_waiting(&mut self) {
         while self.slots.back().is_some_and(|slot| !slot.is_flushed()) {
             self.slots.pop_back();
@@ -170,7 +169,7 @@ impl GroupIndex {
         drop(self.named.split_off(&self.next()));
     }
 
-    /// Puts a location at `index` while the log is replayed; what lies between is absent.
+    /// Inserts a location during replay, marking any gap as absent.
     pub(super) fn place(&mut self, index: u64, location: Location) {
         while index < self.first {
             self.slots.push_front(Location::ABSENT);
@@ -180,7 +179,7 @@ impl GroupIndex {
         self.set(index, location);
     }
 
-    /// Lets the index reach up to, without, `next` while the log is replayed.
+    /// Extends the index to `next` (exclusive) with absent entries during replay.
     pub(super) fn extend_absent(&mut self, next: u64) {
         while self.next() < next {
             self.slots.push_back(Location::ABSENT);

@@ -1,12 +1,11 @@
-//! The raft log of a node: one sequence of segment files shared by all its groups. A group's
-//! storage adapter (`group`) comes before it, the `disk` port after it. Guarantees: a completion
-//! is called only after one flush that covers its record; all that waits shares that flush; after
-//! a crash everything completed is there and of the rest a prefix. Left to others: what entries,
-//! votes and markers mean (they are bytes here), and when to purge.
+//! The raft log of a node: one sequence of segment files shared by all its groups.
 //!
-//! Inside: `handle` takes requests into `state` (index, cache, queue); `writer` drains the queue
-//! into one write and one flush; `segments` prepares and reuses files; `relief` moves old live
-//! entries forward; `recovery` reads everything back; `format` is what is on disk.
+//! A request completes only after its record is flushed, and concurrent requests share one flush. After a crash the log
+//! contains every completed request and a prefix of the others. Entries, votes and markers are opaque bytes here.
+//!
+//! `handle` queues requests in `state`; `writer` turns the queue into one write and one flush; `segments` prepares and
+//! reuses files; `compaction` rewrites old live entries; `recovery` reads the log at startup; `format` defines the
+//! bytes on disk.
 
 mod cache;
 mod checkpoint;

@@ -1,7 +1,7 @@
-//! Reads entries back: from memory while they are recent, else from their segments. The storage
-//! adapter calls it. Guarantees: an unbroken run of entries, each checked against its checksum; no
-//! lock is held while the disk reads; a segment reused meanwhile is noticed. Left to others:
-//! decoding. A read from disk blocks the caller.
+//! Reads entries from the cache or, blocking, from their segments.
+//!
+//! A read returns consecutive entries and verifies the checksum of those from disk. No lock is held during I/O, and a
+//! segment that is reused meanwhile is detected.
 
 use std::sync::Arc;
 
@@ -13,12 +13,12 @@ use super::index::Location;
 use super::{GroupId, LogError};
 use crate::ports::disk::DiskFile;
 
-/// Most bytes that are read from a segment at once.
+/// The maximum size of one disk read.
 const SPAN_BYTES_MAX: u32 = 1 << 20;
-/// Bytes of other groups' records that are read along rather than read around.
+/// The largest gap of unrelated records that one disk read spans.
 const GAP_BYTES_MAX: u32 = 16 << 10;
 
-/// Where on disk an entry is.
+/// An entry's position on disk, with the file needed to read it.
 #[derive(Clone)]
 pub(super) struct Place {
     pub(super) group: GroupId,
@@ -37,11 +37,10 @@ enum Source {
 type Entries = Vec<(u64, Bytes)>;
 
 impl Log {
-    /// The entries of a group from index `from` up to, without, `to`, as far as they are there.
-    /// Stops before `bytes_max` bytes are exceeded, but never before the first entry.
+    /// Returns a group's existing entries in `from..to`, up to `bytes_max` bytes but at least one entry.
     ///
     /// # Errors
-    /// `Corrupt` if an entry that should be there does not read back, `Io` if the disk fails.
+    /// `Corrupt` if an entry fails its check, `Io` if the disk fails.
     pub fn read(
         &self,
         group: GroupId,
@@ -57,10 +56,10 @@ impl Log {
                     return Err(LogError::corrupt(
                         &segment_name(place.location.segment),
                         place.location.offset as usize,
-                        format!("entry {} of group {group} does not read back", place.index),
+                        format!("cannot read back entry {} of group {group}", place.index),
                     ));
                 }
-                // It was purged and its segment reused, or it was moved: look again.
+                // The entry was purged or moved during the read. Retry.
                 Err(_) => {}
             }
         }
@@ -106,13 +105,13 @@ impl Log {
     }
 }
 
-/// The entry at a place, or nothing if something else is there.
+/// Reads one entry from disk. Returns `None` if the position no longer contains it.
 pub(super) fn read_location(place: &Place) -> Result<Option<Bytes>, LogError> {
     let span = read_span(place, place.location.length)?;
     Ok(entry_in(&span, place.location.offset, place))
 }
 
-/// Reads a plan; the inner error is the first place that does not hold its entry.
+/// Executes a read plan. The inner error is the first position that does not contain its entry.
 fn fetch(plan: &[Source]) -> Result<Result<Entries, Place>, LogError> {
     let mut entries = Vec::with_capacity(plan.len());
     let mut span = Bytes::new();
@@ -147,7 +146,7 @@ fn fetch(plan: &[Source]) -> Result<Result<Entries, Place>, LogError> {
     Ok(Ok(entries))
 }
 
-/// How many bytes to read from the first of these places on, to get the next ones too.
+/// Returns the size of a read that covers the first entry of `plan` and the nearby ones after it.
 fn span_bytes(plan: &[Source]) -> u32 {
     let mut places = plan.iter().map_while(|source| match source {
         Source::Disk(place) => Some(place.location),
@@ -179,7 +178,7 @@ fn read_span(place: &Place, bytes: u32) -> Result<Bytes, LogError> {
     Ok(Bytes::from(buffer))
 }
 
-/// The entry of `place` within bytes that start at offset `start` of its segment.
+/// Extracts an entry from `span`, which starts at offset `start` of its segment.
 fn entry_in(span: &Bytes, start: u32, place: &Place) -> Option<Bytes> {
     let at = (place.location.offset - start) as usize;
     let record = parse(span, at, place.seed)?;

@@ -1,8 +1,8 @@
-//! Opens a log: reads every segment, rebuilds what is in memory, and finds where to go on. It
-//! comes before everything else. Guarantees: every flushed record is found or the log does not
-//! open; a torn write is accepted only as the last one, and is wiped before anything is written
-//! behind it; what was read is on disk before it counts, also after a flush that failed; what an
-//! older use of a file left is never taken for a record. Left to others: what records mean (`replay`).
+//! Opens a log: scans every segment, rebuilds the index, and finds the write position.
+//!
+//! Opening fails unless every flushed record is found. Only the last write may be torn, and it is erased before
+//! anything new is written. Recovered data is flushed before it is used, even if an earlier flush failed. Stale records
+//! in reused files are ignored.
 
 use std::io;
 use std::sync::Arc;
@@ -22,39 +22,38 @@ use super::state::{ReadySegment, Shared, State};
 use super::writer::{Active, LogWriter};
 use crate::ports::disk::{Disk, DiskFile};
 
-/// A segment as it is found.
+/// A segment file found on disk.
 struct Found {
     name: String,
     file: Arc<dyn DiskFile>,
     header: SegmentHeader,
-    /// The head of its first batch; nothing if it holds none.
+    /// The head of its first batch, if it has one.
     head: Option<BatchHead>,
 }
 
-/// How far the scan has come.
+/// The progress of the scan.
 #[derive(Default)]
 struct Scan {
     replay: Replay,
-    /// Number of the last batch; nothing before the first.
+    /// The number of the last batch read.
     batch: Option<u64>,
-    /// Where it begins in its segment.
+    /// The offset of that batch in its segment.
     batch_start: usize,
 }
 
 impl Log {
-    /// Opens the log on a disk, or begins one on an empty disk. Nothing runs yet: run or step the
-    /// writer, or use `start`.
+    /// Opens the log, or creates it on an empty disk. The caller must run or step the writer; `start` does so on
+    /// threads.
     ///
     /// # Errors
-    /// `Corrupt`, `Foreign`, `Version`, `Limits`, `Io`; `DiskFull` only on an empty disk. Nothing
-    /// was changed then.
+    /// `Corrupt`, `Foreign`, `Version`, `Limits`, `Io`, or `DiskFull` on an empty disk. The log is then unchanged.
     pub fn open(disk: Arc<dyn Disk>, config: LogConfig) -> Result<(Self, LogWriter), LogError> {
         if let Some(contradiction) = config.limits.contradiction() {
             return Err(LogError::Limits { contradiction });
         }
         let names = disk
             .list()
-            .map_err(|cause| LogError::io("listing", "the log's folder", &cause))?;
+            .map_err(|cause| LogError::io("listing", "the log directory", &cause))?;
         let found = find_segments(disk.as_ref(), &names, config.node)?;
         let filled = count_filled(&found)?;
         let mut scan = Scan::default();
@@ -71,7 +70,7 @@ impl Log {
     }
 }
 
-/// All segments in order, with their headers checked.
+/// Returns all segments in order, with their headers validated.
 fn find_segments(disk: &dyn Disk, names: &[String], node: u64) -> Result<Vec<Found>, LogError> {
     let mut found: Vec<Found> = Vec::new();
     for name in names.iter().filter(|name| segment_sequence(name).is_some()) {
@@ -81,7 +80,7 @@ fn find_segments(disk: &dyn Disk, names: &[String], node: u64) -> Result<Vec<Fou
             return Err(LogError::corrupt(
                 name,
                 0,
-                format!("it is segment {sequence}"),
+                format!("its header identifies it as segment {sequence}"),
             ));
         }
         if let Some(before) = found.last()
@@ -118,7 +117,7 @@ fn open_segment(disk: &dyn Disk, name: &str, node: u64) -> Result<Found, LogErro
         });
     }
     if length < u64::from(header.segment_bytes) {
-        let reason = format!("the file ends here, not at {}", header.segment_bytes);
+        let reason = format!("the file is truncated; expected {} bytes", header.segment_bytes);
         return Err(LogError::corrupt(name, length as usize, reason));
     }
     let head = parse(&start, HEADER_BYTES, header.seed())
@@ -133,8 +132,7 @@ fn open_segment(disk: &dyn Disk, name: &str, node: u64) -> Result<Found, LogErro
     })
 }
 
-/// How many segments hold records: all but the last ones, which were prepared and not yet used,
-/// or whose first write was torn.
+/// Returns the number of segments that contain records. The remaining ones are unused or have a torn first write.
 fn count_filled(found: &[Found]) -> Result<usize, LogError> {
     let last = found.iter().rposition(|segment| segment.head.is_some());
     let filled = last.map_or(0, |last| last + 1);
@@ -145,13 +143,13 @@ fn count_filled(found: &[Found]) -> Result<usize, LogError> {
         Some(damaged) => Err(LogError::corrupt(
             &damaged.name,
             HEADER_BYTES,
-            "its first record is damaged, and later segments build on it",
+            "its first record is damaged, and later segments depend on it",
         )),
         None => Ok(filled),
     }
 }
 
-/// Where a segment must end, as the one after it says.
+/// Returns a segment's end offset as recorded by its successor.
 fn expected_end(filled: &[Found], number: usize) -> Result<Option<usize>, LogError> {
     let Some(next) = filled.get(number + 1) else {
         return Ok(None);
@@ -169,7 +167,7 @@ fn expected_end(filled: &[Found], number: usize) -> Result<Option<usize>, LogErr
 }
 
 impl Scan {
-    /// Reads a segment up to where it must end, or as far as it goes; returns where that is.
+    /// Replays a segment up to `expected_end` or its last intact record, and returns the end offset.
     fn read_segment(
         &mut self,
         found: &Found,
@@ -199,13 +197,13 @@ impl Scan {
             Some(end) => Err(LogError::corrupt(
                 &found.name,
                 at,
-                format!("the record is damaged; records go on to {end}"),
+                format!("the record is damaged; the segment's records end at offset {end}"),
             )),
             None => match find_later_batch(&buffer, at, header, last_batch) {
                 Some(later) => Err(LogError::corrupt(
                     &found.name,
                     at,
-                    format!("the record is damaged, and a later write stands at {later}"),
+                    format!("the record is damaged, and a later write exists at offset {later}"),
                 )),
                 None => Ok(at),
             },
@@ -214,7 +212,7 @@ impl Scan {
 
     fn begin_batch(&mut self, number: u64) -> Result<(), &'static str> {
         if self.batch.is_some_and(|before| before + 1 != number) {
-            return Err("the number of the batch does not follow");
+            return Err("the batch number is out of sequence");
         }
         self.batch = Some(number);
         Ok(())
@@ -228,7 +226,7 @@ impl Scan {
             Some(later) => Err(LogError::corrupt(
                 &found.name,
                 HEADER_BYTES,
-                format!("the first record is damaged, and a later write stands at {later}"),
+                format!("the first record is damaged, and a later write exists at offset {later}"),
             )),
             None => Ok(()),
         }
@@ -255,13 +253,12 @@ fn read_whole(found: &Found) -> Result<Vec<u8>, LogError> {
     Ok(buffer)
 }
 
-/// Makes everything before `end` durable, and zeros what a torn write may have left behind it, so
-/// that nothing of that can ever be taken for part of what is written next. From `start` on is what
-/// was written last.
+/// Makes everything before `end` durable and zeroes the remains of a torn write after it, so that they cannot be
+/// mistaken for new records. The last batch begins at `start`.
 fn settle(found: &Found, start: usize, end: usize) -> Result<(), LogError> {
-    let failed = |cause: io::Error| LogError::io("settling the end of", &found.name, &cause);
-    // Its flush may have failed. Then the system's memory has it and takes it for written, although
-    // the disk does not have it, and passes over it in every later flush. Nothing was written after it.
+    let failed = |cause: io::Error| LogError::io("repairing the end of", &found.name, &cause);
+    // Rewrite the last batch. If its flush failed, the page cache considers it clean although it is not on disk, and
+    // later flushes would skip it.
     let mut last = vec![0; end - start];
     found
         .file
@@ -276,12 +273,11 @@ fn settle(found: &Found, start: usize, end: usize) -> Result<(), LogError> {
         tail.fill(0);
         found.file.write_at(end as u64, &tail).map_err(failed)?;
     }
-    // What was read may be in the system's memory only, if no flush came before a kill. It is
-    // about to be relied on.
+    // After a kill, the recovered data may exist only in the page cache.
     found.file.sync_data().map_err(failed)
 }
 
-/// Puts the log together. Only from here on something is written.
+/// Assembles the log from the scan. Nothing is written before this point.
 fn begin(
     disk: Arc<dyn Disk>,
     config: LogConfig,
@@ -296,7 +292,7 @@ fn begin(
     state.files.spares = spares(names);
     state.groups = scan.replay.groups;
     disk.sync_directory()
-        .map_err(|cause| LogError::io("flushing", "the log's folder", &cause))?;
+        .map_err(|cause| LogError::io("flushing", "the log directory", &cause))?;
     let fits = |segment: &Found| {
         segment.header.segment_bytes == config.limits.segment_bytes
             && segment.header.write_bytes_max == config.limits.write_bytes_max
@@ -313,7 +309,7 @@ fn begin(
         state.segments.insert(segment.header.sequence, kept);
     }
     let kept = usize::from(empty.first().is_some_and(fits));
-    // The last one first: a crash in between must not leave a gap.
+    // Go backwards, so that a crash cannot leave a gap in the sequence.
     for segment in empty.drain(kept..).rev() {
         give_up_prepared(disk.as_ref(), &segment, &mut state)?;
     }
@@ -326,13 +322,13 @@ fn begin(
     finish(disk, config, state, active, scan.batch.unwrap_or(0))
 }
 
-/// Makes a prepared segment that is not needed a spare; the next one prepared gets its number.
+/// Turns an unneeded prepared segment into a spare and frees its sequence number.
 fn give_up_prepared(disk: &dyn Disk, segment: &Found, state: &mut State) -> Result<(), LogError> {
     let sequence = segment.header.sequence;
     let spare = spare_name(sequence);
     disk.rename(&segment.name, &spare)
         .and_then(|()| disk.sync_directory())
-        .map_err(|cause| LogError::io("taking back", &segment.name, &cause))?;
+        .map_err(|cause| LogError::io("retiring", &segment.name, &cause))?;
     state.files.spares.push(spare);
     state.files.next_sequence = sequence;
     Ok(())
@@ -382,7 +378,7 @@ fn finish(
     Ok((log, writer))
 }
 
-/// The first segment of a log without records.
+/// Creates the first segment of an empty log.
 fn first_segment(shared: &Shared) -> Result<Active, LogError> {
     shared.maintain(Need::Now)?;
     let mut state = shared.lock();
@@ -409,7 +405,7 @@ fn count_live(state: &mut State) {
 fn next_sequence(names: &[String], found: &[Found]) -> u32 {
     let segments = found.last().map_or(0, |last| last.header.sequence);
     let spares = names.iter().filter_map(|name| spare_sequence(name)).max();
-    // With no segment at all, spares tell which numbers have been used.
+    // Without segments, the spares show which numbers have been used.
     if found.is_empty() {
         spares.unwrap_or(0) + 1
     } else {

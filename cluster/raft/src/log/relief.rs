@@ -1,7 +1,7 @@
-//! Keeps old segments from being pinned by a few live entries: they are written again at the head
-//! of the log, and the old segment becomes free. The writer asks it before each batch. Guarantees:
-//! an entry moves only while it is live, and at a bounded number of bytes per batch; moving stops
-//! when most of what is on disk is live anyway. Left to others: purging what nobody needs.
+//! Compacts the log: rewrites the few live entries of the oldest segment at the head, so that the segment can be
+//! reused.
+//!
+//! Each batch moves a bounded number of bytes. Compaction stops if most of the log is live.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,23 +12,23 @@ use super::read::Place;
 use super::state::State;
 use crate::limits::LogLimits;
 
-/// An entry to be written again.
+/// An entry to rewrite.
 pub(super) struct Move {
     pub(super) place: Place,
 }
 
-/// What is left to be moved out of the oldest segment.
+/// The entries that remain to be moved out of the oldest segment.
 #[derive(Default)]
 pub(super) struct Relief {
     left: VecDeque<(GroupId, u64, Location)>,
-    /// A segment that cannot be read: it stays.
+    /// An unreadable segment that compaction skips.
     given_up: Option<u32>,
-    /// There is no room to move anything to, until something has been written again.
+    /// Set when the disk is full, until the next successful write.
     pub(super) paused: bool,
 }
 
 impl Relief {
-    /// The next entries to move, if any; `active` is never moved from.
+    /// Returns the next entries to move. Never moves entries out of the `active` segment.
     pub(super) fn take(&mut self, state: &State, limits: &LogLimits, active: u32) -> Vec<Move> {
         if self.paused {
             return Vec::new();
@@ -66,7 +66,7 @@ impl Relief {
         moves
     }
 
-    /// Leaves a segment alone from now on.
+    /// Stops compacting `segment`.
     pub(super) fn give_up(&mut self, segment: u32) {
         self.left.clear();
         self.given_up = Some(segment);
@@ -77,7 +77,7 @@ impl Relief {
         let Some(oldest) = state.segments.keys().next() else {
             return false;
         };
-        // With more than half of it live, moving would write more than it frees.
+        // If more than half is live, moving would write more than it frees.
         let closed_bytes = used.saturating_sub(1) * u64::from(limits.segment_bytes);
         used > u64::from(limits.segments_pinned_max)
             && *oldest != active
@@ -101,7 +101,7 @@ impl Relief {
 }
 
 impl State {
-    /// Gives an entry its place, unless it was dropped while it was written.
+    /// Sets a flushed entry's location, unless it was dropped during the write.
     pub(super) fn place_entry(
         &mut self,
         group: GroupId,
@@ -118,7 +118,7 @@ impl State {
         }
     }
 
-    /// Gives a moved entry its new place, unless it was dropped while it was written.
+    /// Sets a moved entry's new location, unless it was dropped during the write.
     pub(super) fn place_moved(&mut self, moved: &Move, location: Location) {
         let place = &moved.place;
         if let Some(entry) = self.groups.get_mut(&place.group)

@@ -1,7 +1,7 @@
-//! Rebuilds the groups from records in the order of the log. Recovery feeds it. Guarantees: the
-//! result is what the records say, whichever old segments are already gone: checkpoints bring the
-//! marks, moved entries fill holes, and a hole that stays is reported. Left to others: finding
-//! whole records, and counting what is live.
+//! Rebuilds the groups' state from records in log order.
+//!
+//! The result does not depend on which old segments were removed: checkpoints supply the markers, moved entries fill
+//! the gaps, and a remaining gap is reported.
 
 use std::collections::BTreeMap;
 
@@ -14,15 +14,14 @@ use super::state::Group;
 use super::{GroupId, checkpoint};
 use crate::types::Reference;
 
-/// The groups as far as the records were read.
+/// The groups as of the records read so far.
 #[derive(Default)]
 pub(super) struct Replay {
     pub(super) groups: BTreeMap<GroupId, Group>,
 }
 
 impl Replay {
-    /// Applies a record of `segment` that starts at `offset` of `buffer`, or says what is wrong
-    /// with it. `Batch` records are not for here.
+    /// Applies the record at `offset` of `segment`, or describes why it is invalid. The caller handles `Batch` records.
     pub(super) fn apply(
         &mut self,
         segment: u32,
@@ -57,13 +56,13 @@ impl Replay {
                 group.marks.committed = some.then(|| Bytes::copy_from_slice(payload));
             }
             Kind::Batch | Kind::Checkpoint | Kind::Forget => {
-                return Err("a record stands where none of its kind can be");
+                return Err("unexpected record type");
             }
         }
         Ok(())
     }
 
-    /// The first entry that should be there and is not.
+    /// Returns the first missing entry.
     pub(super) fn first_hole(&self) -> Option<(GroupId, u64)> {
         self.groups.iter().find_map(|(group, entry)| {
             let hole = entry
@@ -87,7 +86,7 @@ impl Group {
             return;
         }
         if is_new && index < self.index.next() {
-            // The record of the truncation was refused or lost, what replaced it was not.
+            // The truncation record was rejected or lost, but the replacing entry was written.
             self.index.truncate_from(index);
         }
         if self.index.is_empty() && purged.is_none() {

@@ -1,7 +1,7 @@
-//! The files behind and ahead of the log: prepares the next segment before it is needed and takes
-//! used-up ones back. The housekeeper's thread runs it, or the writer where there is none.
-//! Guarantees: a segment's name appears only with a flushed header; segments disappear oldest
-//! first, each durably before the next. Left to others: deciding what is used up.
+//! Prepares the next segment file ahead of time, and retires dead segments.
+//!
+//! It runs on the housekeeper thread, or on the writer if there is none. A segment gets its name only after its header
+//! is flushed. Segments are retired oldest first, each durably before the next.
 
 use std::io;
 use std::sync::{Arc, PoisonError};
@@ -11,17 +11,17 @@ use super::format::{SegmentHeader, segment_name, spare_name};
 use super::state::{ReadySegment, Shared, State};
 use crate::ports::disk::{DiskFile, Fill};
 
-/// When a new file may be made.
+/// The urgency of creating a new file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Need {
-    /// Only if the reserve stays free after it.
+    /// Create it only if the disk's reserve stays free.
     Ahead,
-    /// As long as there is any room: something accepted waits for it.
+    /// Create it even from the reserve, because an accepted request needs it.
     Now,
 }
 
 impl State {
-    /// True if `maintain` would do something.
+    /// Returns whether `maintain` has work to do.
     pub(super) fn needs_maintenance(&self) -> bool {
         let files = &self.files;
         let prepares = files.wanted && files.ready.is_none() && self.shortage.is_none();
@@ -30,7 +30,7 @@ impl State {
 }
 
 impl Shared {
-    /// Compares the free room with the reserve, and refuses or accepts appends from now on.
+    /// Compares the free space with the reserve, and updates whether appends are accepted.
     pub(super) fn measure_space(&self) {
         let Ok(free_bytes) = self.disk.free_bytes() else {
             return;
@@ -60,11 +60,10 @@ impl Shared {
         limits.free_bytes_reserve + file_bytes
     }
 
-    /// Takes used-up segments back, then makes the next one if it is wanted. Only one thread
-    /// does so at a time; another one that needs it waits and finds it done.
+    /// Retires dead segments, then prepares the next one if needed. Concurrent calls are serialized.
     ///
     /// # Errors
-    /// `DiskFull` or `Io` if there is no next segment; appends are refused from then on.
+    /// `DiskFull` or `Io` if the next segment cannot be prepared. Appends are then rejected.
     pub(super) fn maintain(&self, need: Need) -> Result<(), LogError> {
         let mut state = self.lock();
         while state.files.preparing {
@@ -86,7 +85,7 @@ impl Shared {
         drop(state);
         self.files.notify_all();
         if let Err(error) = retired {
-            tracing::warn!(%error, "a used-up log segment could not be taken back; it stays");
+            tracing::warn!(%error, "failed to retire a log segment; it stays on disk");
         }
         prepared
     }
@@ -113,7 +112,7 @@ impl Shared {
             };
             taken
                 .and_then(|()| self.disk.sync_directory())
-                .map_err(|cause| LogError::io("taking back", &name, &cause))?;
+                .map_err(|cause| LogError::io("retiring", &name, &cause))?;
             let mut state = self.lock();
             state.files.retired.pop_front();
             state.statistics.segments_retired += 1;
@@ -147,7 +146,7 @@ impl Shared {
         }
     }
 
-    /// A file of the right length under a spare's name: one that is there, or a new one.
+    /// Returns a spare file of the right length, reusing one or creating it.
     fn obtain_file(
         &self,
         sequence: u32,
@@ -162,7 +161,7 @@ impl Shared {
             if let Ok(Some(file)) = usable {
                 return Ok((name, file));
             }
-            // Of another length, or unreadable: it is of no use, whatever it holds.
+            // The file has the wrong length or is unreadable.
             if let Err(cause) = self.disk.remove(&name)
                 && cause.kind() != io::ErrorKind::NotFound
             {
@@ -173,7 +172,7 @@ impl Shared {
             self.check_room()?;
         }
         let name = spare_name(sequence);
-        // The very first segment is wanted at once; the later ones are made ahead of time.
+        // The first segment is needed immediately, so it is not zero-filled.
         let fill = if sequence == 1 {
             Fill::Reserve
         } else {
@@ -200,7 +199,7 @@ impl Shared {
                 free_bytes,
                 needed_bytes,
             }),
-            // If the disk cannot say, making the file will.
+            // If the free space is unknown, creating the file will detect a full disk.
             _ => Ok(()),
         }
     }

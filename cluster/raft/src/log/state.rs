@@ -1,7 +1,7 @@
-//! What all handles, the writer and the housekeeper share, under one lock that is never held over
-//! a disk call. The handle fills the queue, the writer empties it. Guarantees: what a request
-//! changes is readable from the moment it is accepted; what it frees is counted as free only once
-//! its record is flushed. Left to others: everything on disk.
+//! The state shared by the handles, the writer and the housekeeper. Its lock is never held during I/O.
+//!
+//! A request's changes are readable as soon as it is accepted. The space that it frees is counted only after its record
+//! is flushed.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -16,7 +16,7 @@ use super::index::{Dropped, GroupIndex};
 use super::{GroupId, LogError};
 use crate::ports::disk::{Disk, DiskFile};
 
-/// One log, as its parts see it.
+/// The shared part of a log.
 pub(super) struct Shared {
     pub(super) disk: Arc<dyn Disk>,
     pub(super) config: LogConfig,
@@ -42,12 +42,12 @@ impl Shared {
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, State> {
-        // Nothing that holds the lock calls foreign code, so a panic there is a bug that has
-        // already been reported; the other groups still get their answers.
+        // No callback runs under the lock, so poisoning means a bug that was already reported. Keep serving the other
+        // groups.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Wakes whoever drives the writer.
+    /// Wakes the writer's thread or task.
     pub(super) fn wake_writer(&self) {
         self.work.notify_one();
         self.waker.wake();
@@ -60,7 +60,7 @@ pub(super) struct State {
     pub(super) groups: BTreeMap<GroupId, Group>,
     pub(super) cache: Cache,
     pub(super) queue: VecDeque<Request>,
-    /// Groups whose committed mark goes out with the next write.
+    /// The groups whose commit marker is included in the next write.
     pub(super) committed_changed: BTreeSet<GroupId>,
     /// Segments that hold records, oldest first; the last one is written to.
     pub(super) segments: BTreeMap<u32, Segment>,
@@ -68,27 +68,27 @@ pub(super) struct State {
     pub(super) live_bytes: u64,
     pub(super) files: Files,
     pub(super) failure: Option<LogError>,
-    /// Why appends are refused for now.
+    /// The reason why appends are currently rejected.
     pub(super) shortage: Option<LogError>,
     pub(super) closing: bool,
     pub(super) statistics: LogStatistics,
     next_ticket: u32,
 }
 
-/// The files behind and ahead of the segments in use.
+/// The prepared, retired and spare files.
 #[derive(Default)]
 pub(super) struct Files {
-    /// The current segment has come so far that the next one should be made.
+    /// Whether the active segment is full enough to prepare the next one.
     pub(super) wanted: bool,
-    /// The segment to go on with when the current one is full.
+    /// The prepared next segment.
     pub(super) ready: Option<ReadySegment>,
-    /// Someone is making `ready` right now.
+    /// Whether a thread is preparing `ready`.
     pub(super) preparing: bool,
     /// Sequence of the next segment to prepare.
     pub(super) next_sequence: u32,
     /// Segments without live entries, oldest first, to be reused or removed in this order.
     pub(super) retired: VecDeque<u32>,
-    /// Taking a segment back failed: none is taken back any more, as the order matters.
+    /// Whether retiring a segment failed. No later one is retired then, because the order matters.
     pub(super) stuck: bool,
     /// Names of files that can become segments.
     pub(super) spares: Vec<String>,
@@ -108,7 +108,7 @@ pub(super) struct Segment {
     pub(super) live_bytes: u64,
 }
 
-/// What is in memory of one group.
+/// The in-memory state of one group.
 #[derive(Default)]
 pub(super) struct Group {
     pub(super) index: GroupIndex,
@@ -119,13 +119,13 @@ pub(super) struct Group {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Marks {
     pub(super) vote: Option<Bytes>,
-    /// The last purged index and the marker that came with it.
+    /// The last purged index and its marker.
     pub(super) purged: Option<(u64, Bytes)>,
     pub(super) committed: Option<Bytes>,
 }
 
 impl Marks {
-    /// Takes a purge over, unless a later one is known.
+    /// Records a purge, unless a later one is already recorded.
     pub(super) fn purge(&mut self, index: u64, marker: Bytes) {
         if self
             .purged
@@ -137,14 +137,14 @@ impl Marks {
     }
 }
 
-/// Something to be written, and whom to tell.
+/// A queued operation and its completion.
 pub(super) struct Request {
     pub(super) group: GroupId,
     pub(super) operation: Operation,
     pub(super) done: Option<Completion>,
 }
 
-/// What is to be written.
+/// An operation to write to the log.
 pub(super) enum Operation {
     Append {
         first: u64,
@@ -167,7 +167,7 @@ pub(super) enum Operation {
 }
 
 impl Operation {
-    /// Bytes that the records of this operation take.
+    /// Returns the size of this operation's records.
     pub(super) fn record_bytes(&self) -> usize {
         match self {
             Self::Append { entries, .. } => {
@@ -194,13 +194,13 @@ impl Operation {
 }
 
 impl State {
-    /// A number that no request in flight has; never 0.
+    /// Returns a non-zero number that is unique among pending requests.
     pub(super) fn ticket(&mut self) -> u32 {
         self.next_ticket = self.next_ticket.checked_add(1).unwrap_or(1);
         self.next_ticket
     }
 
-    /// Fails when nothing can be written any more.
+    /// Fails if the log is poisoned or closing.
     pub(super) fn check_writable(&self) -> Result<(), LogError> {
         if let Some(failure) = &self.failure {
             return Err(failure.clone());
@@ -225,7 +225,7 @@ impl State {
         if let Some(segment) = self.segments.get_mut(&segment) {
             debug_assert!(
                 segment.live_records >= records,
-                "more records died than lived"
+                "dropped more records than were live"
             );
             segment.live_records = segment.live_records.saturating_sub(records);
             segment.live_bytes = segment.live_bytes.saturating_sub(bytes);
@@ -233,7 +233,7 @@ impl State {
         }
     }
 
-    /// Evicts recent entries beyond the limit, but none that waits for its flush.
+    /// Evicts flushed entries from the cache until it fits in `bytes_max`.
     pub(super) fn evict(&mut self, bytes_max: u64) {
         let groups = &self.groups;
         self.cache.evict(bytes_max, |group, index| {
@@ -244,7 +244,7 @@ impl State {
         });
     }
 
-    /// Takes segments without live entries off the old end, for reuse. The last one stays.
+    /// Retires the oldest segments while they have no live entries. The active segment is never retired.
     pub(super) fn retire_dead_segments(&mut self) {
         while self.segments.len() > 1
             && let Some(oldest) = self.segments.first_entry()

@@ -1,7 +1,4 @@
-//! Tests of the log: on the memory disk step by step, and on both disks with openraft's suite.
-//! The files here are families: `commit` (flushes and refusals), `corruption`, `segments` (reuse
-//! and relief), `model` (random operations with crashes), `suite` (openraft's), `group` (the
-//! adapter and its encoding), `payloads` (which payloads are named).
+//! Shared helpers for the tests of the log.
 
 use std::sync::{Arc, Mutex};
 
@@ -19,7 +16,7 @@ mod payloads;
 mod segments;
 mod suite;
 
-/// Limits that make rolls, relief and cache misses happen within a few records.
+/// Returns limits that cause segment rolls, compaction and cache misses within a few records.
 pub(super) fn tiny() -> LogLimits {
     LogLimits {
         segment_bytes: 8192,
@@ -49,7 +46,7 @@ pub(super) fn block_on<T>(future: impl Future<Output = T>) -> T {
     runtime.block_on(future)
 }
 
-/// What became of a request: nothing yet, flushed, or failed.
+/// The result of a request: pending, flushed or failed.
 #[derive(Clone, Default)]
 pub(super) struct Outcome(Arc<Mutex<Option<Result<(), LogError>>>>);
 
@@ -71,7 +68,7 @@ impl Outcome {
     }
 }
 
-/// A log on a memory disk, stepped by hand.
+/// A log on a memory disk whose writer the test steps.
 pub(super) struct Rig {
     pub(super) disk: MemoryDisk,
     pub(super) log: Log,
@@ -88,7 +85,7 @@ impl Rig {
         Ok(Self { disk, log, writer })
     }
 
-    /// The machine stops and starts again.
+    /// Simulates a power failure and reopens the log.
     pub(super) fn crash(self, seed: u64) -> Result<Self, LogError> {
         let limits = self.log.shared.config.limits.clone();
         Self::open(self.disk.crash(seed), limits)
@@ -129,7 +126,7 @@ impl Rig {
         outcome
     }
 
-    /// Steps until nothing waits.
+    /// Steps the writer until the queue is empty.
     pub(super) fn flush(&mut self) {
         while self.writer.step() {}
     }
@@ -145,7 +142,7 @@ impl Rig {
             .collect()
     }
 
-    /// Appends `count` entries of `bytes` bytes to a group, each flushed for itself.
+    /// Appends `count` entries of `bytes` bytes to a group, flushing each one.
     pub(super) fn fill(&mut self, group: u64, first: u64, count: u64, bytes: usize) {
         for index in first..first + count {
             let outcome = self.append(group, index, &[&vec![index as u8; bytes]]);

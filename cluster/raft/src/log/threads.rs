@@ -1,8 +1,7 @@
-//! Runs a log on two threads of its own: the writer, and the housekeeper that prepares and reuses
-//! files. The node starts it; simulations step or drive the writer instead. Guarantees: `close`
-//! and drop return after everything accepted was written and both threads ended (not
-//! where somebody else drives the writer). Left to others:
-//! everything else.
+//! Runs a log on two threads: the writer, and a housekeeper that prepares and retires files.
+//!
+//! Closing waits until all accepted requests are written and both threads have ended. Simulations drive the writer
+//! themselves instead.
 
 use std::io;
 use std::sync::{Arc, PoisonError};
@@ -22,10 +21,10 @@ pub struct LogThreads {
 }
 
 impl Log {
-    /// Opens the log on a disk, as `open`, and starts its threads.
+    /// Opens the log like `open`, and starts its threads.
     ///
     /// # Errors
-    /// Those of `open`; `Io` if a thread cannot be started.
+    /// As for `open`, or `Io` if a thread cannot be started.
     pub fn start(disk: Arc<dyn Disk>, config: LogConfig) -> Result<(Self, LogThreads), LogError> {
         let (log, mut writer) = Self::open(disk, config)?;
         writer.keeps_files = false;
@@ -41,7 +40,7 @@ impl Log {
 }
 
 impl LogThreads {
-    /// For a log whose writer somebody else drives: closing tells it so, and waits for nobody.
+    /// Creates a handle without threads, for a writer that the caller drives. Closing it does not wait.
     #[must_use]
     pub fn elsewhere(log: &Log) -> Self {
         Self {
@@ -50,7 +49,7 @@ impl LogThreads {
         }
     }
 
-    /// Writes what was accepted, stops the threads and waits for them.
+    /// Writes all accepted requests, then stops and joins the threads.
     pub fn close(mut self) {
         self.stop();
     }
@@ -72,7 +71,7 @@ impl LogThreads {
         self.log.close();
         for thread in self.threads.drain(..) {
             if thread.join().is_err() {
-                tracing::error!("a thread of the raft log ended with a panic");
+                tracing::error!("a raft log thread panicked");
             }
         }
     }
@@ -101,7 +100,7 @@ fn keep_files(shared: &Shared) {
         }
         drop(state);
         if let Err(error) = shared.maintain(Need::Ahead) {
-            tracing::warn!(%error, "no next segment of the raft log");
+            tracing::warn!(%error, "failed to prepare the next raft log segment");
         }
     }
 }

@@ -1,8 +1,7 @@
-//! The one writer of a log: takes all that waits, writes it with one call, flushes once, then
-//! completes all of it. Handles come before it, the disk after it. Guarantees: no completion
-//! before the flush; one write in flight; after a failed write or flush nothing is written again
-//! and everything that waits or comes fails. Left to others: preparing files (`segments`) and
-//! choosing what to move (`relief`). It runs on a thread (`threads`), as a task, or step by step.
+//! The log's single writer: drains the queue into one write and one flush, then completes the requests.
+//!
+//! After a failed write or flush, nothing more is written and all pending and future requests fail. The writer runs on
+//! a thread, as a task, or step by step.
 
 use std::collections::BTreeMap;
 use std::future::poll_fn;
@@ -29,11 +28,11 @@ pub(super) struct Active {
     pub(super) header: SegmentHeader,
     /// Where the next batch goes.
     pub(super) end: u32,
-    /// No batch is in it yet.
+    /// Whether the segment has no batch yet.
     pub(super) fresh: bool,
-    /// It was made under other limits: the next batch begins a new one.
+    /// Whether the segment was created under different limits, so that the next batch must start a new one.
     pub(super) outgrown: bool,
-    /// The segment before it and where that ends; (0, 0) for none.
+    /// The previous segment's sequence number and end offset, or (0, 0).
     pub(super) previous: (u32, u32),
 }
 
@@ -67,13 +66,13 @@ pub struct LogWriter {
     pub(super) batch: u64,
     /// All groups as of the last write.
     pub(super) written: BTreeMap<GroupId, Written>,
-    /// Nobody else prepares files.
+    /// Whether the writer also maintains the files, because there is no housekeeper.
     pub(super) keeps_files: bool,
     pub(super) relief: Relief,
     pub(super) buffer: Vec<u8>,
 }
 
-/// What goes out with one write.
+/// The content of one write.
 #[derive(Default)]
 struct Batch {
     requests: Vec<Request>,
@@ -103,15 +102,14 @@ impl Batch {
 }
 
 impl LogWriter {
-    /// Writes, flushes and completes what waits now, up to the limit of one write. Returns false
-    /// if there was nothing to do.
+    /// Writes, flushes and completes one batch of queued requests. Returns false if there was nothing to do.
     pub fn step(&mut self) -> bool {
         let Some(batch) = self.drain() else {
             return false;
         };
         self.commit(batch);
         if self.keeps_files && self.shared.lock().needs_maintenance() {
-            // A failure is remembered as the reason to refuse appends.
+            // A failure is stored in `shortage` and rejects later appends.
             let _ = self.shared.maintain(Need::Ahead);
         }
         true
@@ -132,13 +130,13 @@ impl LogWriter {
             }
             let woken = self.shared.work.wait(state);
             drop(woken.unwrap_or_else(PoisonError::into_inner));
-            // What others are about to append shares the write: an idle machine comes back at once.
+            // Let other threads add to the batch. On an idle machine this returns immediately.
             std::thread::yield_now();
         }
     }
 
-    /// Runs as a task, one batch at a time, until the log is closed and everything is written.
-    /// Before each batch it waits for `pause`: what a slow disk takes, where time is simulated.
+    /// Runs as a task until the log is closed and everything is written. Awaits `pause` before each batch, to simulate
+    /// disk latency.
     pub async fn drive<F: Future<Output = ()>>(mut self, mut pause: impl FnMut() -> F) {
         while self.wanted().await {
             pause().await;
@@ -146,11 +144,11 @@ impl LogWriter {
                 pause().await;
             }
         }
-        // What closing leaves to be written.
+        // Write the commit markers that are pending at close.
         while self.step() {}
     }
 
-    /// Waits until something waits to be written; false once the log is closed instead.
+    /// Waits for a queued request. Returns false if the log is closed instead.
     async fn wanted(&self) -> bool {
         poll_fn(|context| {
             self.shared.waker.register(context.waker());
@@ -190,7 +188,7 @@ impl LogWriter {
         if batch.requests.is_empty() && moves.is_empty() && !closing {
             return None;
         }
-        // A mark must not be on disk before the entries that it covers: some may still wait.
+        // A commit marker must not reach the disk before its entries, which may still be queued.
         let marked = match state.queue.is_empty() {
             true => std::mem::take(&mut state.committed_changed),
             false => Default::default(),
@@ -205,7 +203,7 @@ impl LogWriter {
         Some(batch)
     }
 
-    /// Reads what is to be moved; what cannot be read is left where it is.
+    /// Reads the entries to move. Unreadable ones stay in place.
     fn read_moves(&mut self, moves: Vec<Move>) -> Vec<(Move, Bytes)> {
         let mut read = Vec::with_capacity(moves.len());
         for moved in moves {
@@ -213,7 +211,7 @@ impl LogWriter {
                 Ok(Some(bytes)) => read.push((moved, bytes)),
                 outcome => {
                     let file = segment_name(moved.place.location.segment);
-                    tracing::error!(%file, ?outcome, "a live entry cannot be read to be moved");
+                    tracing::error!(%file, ?outcome, "compaction cannot read a live entry");
                     self.relief.give_up(moved.place.location.segment);
                 }
             }
@@ -261,7 +259,7 @@ impl LogWriter {
         Ok(())
     }
 
-    /// Frames the whole batch into the buffer; returns where each entry will be.
+    /// Encodes the batch into the buffer and returns the future location of each entry.
     fn encode(&mut self, batch: &Batch) -> Placed {
         let header = self.active.header;
         let seed = header.seed();
@@ -298,7 +296,7 @@ impl LogWriter {
             );
         }
         let mut placed = Placed::default();
-        // Moves come first: a later record of this batch may drop what they hold.
+        // Moves come first, because a later record of this batch may drop their entries.
         for (moved, bytes) in &batch.moves {
             let (group, index) = (moved.place.group, moved.place.index);
             placed
@@ -360,12 +358,12 @@ impl LogWriter {
 
     fn write(&mut self) -> Result<(), LogError> {
         let active = &mut self.active;
-        // Recovery wipes this far behind the last whole record.
+        // Recovery erases this many bytes after the last intact record.
         let reach = 2 * active.header.write_bytes_max as usize;
         if self.buffer.len() > reach {
             return Err(LogError::Limits {
                 contradiction: format!(
-                    "the marks of {} groups do not fit into write_bytes_max ({})",
+                    "the checkpoint of {} groups does not fit in write_bytes_max ({})",
                     self.written.len(),
                     active.header.write_bytes_max
                 ),
@@ -385,7 +383,7 @@ impl LogWriter {
         Ok(())
     }
 
-    /// Makes the batch's outcome visible: entries have places, what was dropped is free.
+    /// Publishes a flushed batch: sets the entries' locations and frees the dropped records.
     fn settle(&mut self, batch: &Batch, placed: Placed) {
         let mut state = self.shared.lock();
         let mut locations = placed.entries.into_iter();
@@ -416,7 +414,7 @@ impl LogWriter {
         state.statistics.bytes += self.buffer.len() as u64;
         state.evict(self.shared.config.limits.cache_bytes_max);
         state.retire_dead_segments();
-        // From a quarter on: an idle node needs no second file, and a busy one has it in time.
+        // Prepare the next file at a quarter full: an idle node never needs it, and a busy one gets it in time.
         state.files.wanted = self.active.end >= self.active.header.segment_bytes / 4;
         let maintain = state.needs_maintenance();
         drop(state);
@@ -432,8 +430,7 @@ impl LogWriter {
         }
     }
 
-    /// There is no room for a new segment: nothing of this was written. Appends that wait behind
-    /// it build on it, so they go with it.
+    /// Fails a batch for which no new segment could be created, along with the queued appends that depend on it.
     fn refuse(&mut self, batch: Batch, error: &LogError) {
         self.relief.paused = true;
         let mut refused = batch.requests;
@@ -459,9 +456,9 @@ impl LogWriter {
         complete(refused, &Err(error.clone()));
     }
 
-    /// A write or flush failed: the log is at its end.
+    /// Poisons the log after a failed write or flush.
     fn fail(&mut self, batch: Batch, error: &LogError) {
-        tracing::error!(%error, "the raft log stops");
+        tracing::error!(%error, "the raft log has stopped");
         let poisoned = LogError::Poisoned {
             cause: error.to_string(),
         };
@@ -474,7 +471,7 @@ impl LogWriter {
     }
 }
 
-/// Where the entries of a batch will be, in its order.
+/// The locations of a batch's entries, in order.
 #[derive(Default)]
 struct Placed {
     moves: Vec<Location>,

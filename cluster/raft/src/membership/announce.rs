@@ -1,6 +1,5 @@
-//! Has the system group record what this node is, where it is not what is recorded: its name, its address, which
-//! versions of what scripts mean its program runs. A node's start comes before it, the record of the member after
-//! it. Guarantees: whether the node drains stays as it is. Left to others: taking it in (`join`).
+//! Updates this node's member record if its name, address or supported semantics versions have changed. Its drain state
+//! is preserved.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,10 +10,9 @@ use cluster::{SystemCommand, SystemOutcome, SystemState};
 use crate::routing::Router;
 use crate::types::{NodeId, NodeInfo};
 
-/// How long to wait before it is tried again.
 const AGAIN: Duration = Duration::from_secs(1);
 
-/// Looks until it is recorded.
+/// Retries until the member record is up to date.
 pub(crate) async fn run(router: Arc<Router>, info: NodeInfo, semantics: Semantics) {
     let deadline = Duration::from_millis(router.limits.request_ms);
     loop {
@@ -25,17 +23,17 @@ pub(crate) async fn run(router: Arc<Router>, info: NodeInfo, semantics: Semantic
         let recorded = router.submit_system(vec![SystemCommand::Join(member)], deadline);
         match recorded.await.as_deref() {
             Ok([SystemOutcome::Done { .. }]) => {
-                tracing::info!("what this node is has changed, and is recorded");
+                tracing::info!("member record updated");
                 return;
             }
-            Ok(refused) => tracing::warn!(?refused, "what this node is now is not recorded"),
-            Err(error) => tracing::debug!(%error, "what this node is now is recorded later"),
+            Ok(refused) => tracing::warn!(?refused, "the update of this node's member record was rejected"),
+            Err(error) => tracing::debug!(%error, "failed to update this node's member record; retrying"),
         }
         tokio::time::sleep(AGAIN).await;
     }
 }
 
-/// What this node is, where the record says something else.
+/// Returns the updated member record, or `None` if it is unchanged.
 fn differing(
     state: &SystemState,
     local: NodeId,

@@ -1,8 +1,7 @@
-//! How a node finds its cluster, or begins one with others. The start of a node comes before it,
-//! the system group after it. Guarantees: a node promises itself durably to one proposal at a time;
-//! only the proposer carries its proposal out, and only after all its members promised; a proposer
-//! that gives up does so durably before it releases anybody. Left to others: joining a cluster that
-//! exists (`join`), making its groups (`replicas`).
+//! Finds an existing cluster on the bus, or forms a new one with other nodes.
+//!
+//! A node durably promises itself to one proposal at a time. Only the proposer executes a proposal, and only after all
+//! its members have promised. A proposer records durably that it abandons a proposal before it releases the others.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,85 +20,90 @@ use crate::records::identity::{IdentityError, Keeper};
 use crate::rpc::{self, Endpoint, Request, Response, encoding};
 use crate::types::{NodeId, NodeInfo, Proposal};
 
-/// With how many others a cluster begins.
+/// The condition for forming a new cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Discovery {
-    /// With none, on a bus that nobody else can reach: nothing is waited for.
+    /// Form a single-node cluster immediately, on a private bus.
     Alone,
-    /// When so many nodes have seen each other, unless a cluster of that name is there already.
+    /// Form a cluster once this many nodes have seen each other, unless one with that name exists.
     Expect(usize),
 }
 
-/// Why no cluster was found.
+/// An error from finding or forming a cluster.
 #[derive(Debug, thiserror::Error)]
 pub enum BootstrapError {
-    /// The identity cannot be kept.
+    /// The node's identity cannot be saved.
     #[error(transparent)]
     Identity(#[from] IdentityError),
-    /// Another cluster has that name.
+    /// A different cluster with the same name is on the bus.
     #[error(
-        "E-other-cluster: nodes on this bus belong to the cluster {found}, this node to {own}; stop the nodes of the cluster that you do not want, give this cluster another name, or start this node with an empty data folder to join the other"
+        "E-other-cluster: nodes on this bus belong to the cluster {found}, but this node belongs to {own}; stop \
+         the nodes of the unwanted cluster, give this cluster another name, or start this node with an empty data \
+         directory to join the other"
     )]
     OtherCluster {
-        /// Theirs.
+        /// The other cluster's id.
         found: ClusterId,
-        /// This node's.
+        /// The id of this node's cluster.
         own: ClusterId,
     },
-    /// The data folder is that of a cluster of another name.
+    /// The data directory belongs to a cluster with a different name.
     #[error(
-        "E-cluster-name: this node is set to be of the cluster `{given}`, and its data folder is of the cluster `{recorded}`; give it --cluster {recorded}, or another data folder"
+        "E-cluster-name: this node is configured for the cluster `{given}`, but its data directory belongs to the \
+         cluster `{recorded}`; pass --cluster {recorded}, or use another data directory"
     )]
     Name {
-        /// What is set.
+        /// The configured name.
         given: String,
-        /// What the data says.
+        /// The name in the data directory.
         recorded: String,
     },
-    /// This program does not run what scripts mean in the cluster.
+    /// This build does not support the cluster's semantics version.
     #[error(
-        "E-semantics: scripts mean what version {cluster} says in this cluster, and this program runs version {own}; start the program that the other nodes run"
+        "E-semantics: the cluster uses semantics version {cluster}, but this build supports version {own}; start \
+         the Troupe version that the other nodes run"
     )]
     Semantics {
-        /// What is in force.
+        /// The cluster's version.
         cluster: u32,
-        /// What this program runs.
+        /// The versions that this build supports.
         own: Semantics,
     },
-    /// The cluster does not take this node in.
-    #[error("{0}; start the program that the other nodes run")]
+    /// The cluster rejected this node.
+    #[error("{0}; start the Troupe version that the other nodes run")]
     Refused(String),
     /// Another process runs under this node's id.
     #[error("{}", twice(*node, other))]
     Twice {
         /// The id.
         node: NodeId,
-        /// The other's name and address.
+        /// The other process's name and address.
         other: String,
     },
-    /// Others speak a version that this program cannot read.
+    /// Other nodes use an unsupported protocol version.
     #[error(
-        "E-other-version: nodes of this cluster speak version {found} of the messages between nodes, this program version {}; start the program that the others run, and upgrade one release at a time",
+        "E-other-version: nodes of this cluster use protocol version {found}, but this build uses version {}; \
+         start the Troupe version that the other nodes run, and upgrade one release at a time",
         encoding::VERSION
     )]
     Version {
-        /// Theirs.
+        /// The other nodes' version.
         found: u8,
     },
 }
 
-/// What was found.
+/// The result of discovery.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Found {
-    /// This node begins the cluster.
+    /// This node forms the cluster.
     Begin(Proposal),
-    /// This node is one of those that a cluster began with.
+    /// This node is a founding member of a cluster that another node formed.
     Promised(ClusterId),
-    /// A cluster is there, which knows nothing of this node.
+    /// A cluster exists, and this node must join it.
     Join(ClusterId),
 }
 
-/// Answers a proposer: promises this node to the proposal, unless it is promised to another or a member already.
+/// Handles a proposal: promises this node to it, unless it is already a member or promised to another proposal.
 #[must_use]
 pub(crate) fn promise(keeper: &Keeper, proposal: &Proposal) -> Response {
     let answer = keeper.change(|identity| {
@@ -126,34 +130,34 @@ pub(crate) fn promise(keeper: &Keeper, proposal: &Proposal) -> Response {
     })
 }
 
-/// What a search for a cluster works with.
+/// The dependencies of cluster discovery.
 pub struct Bootstrap<'a> {
     /// This node's end of the bus.
     pub endpoint: &'a Endpoint,
-    /// What others say.
+    /// The heartbeats of other nodes.
     pub board: &'a HeartbeatBoard,
-    /// Who this node is.
+    /// This node's identity.
     pub keeper: &'a Keeper,
     /// This node's name and address.
     pub info: &'a NodeInfo,
-    /// With whom to begin.
+    /// The condition for forming a new cluster.
     pub discovery: Discovery,
-    /// Times.
+    /// The intervals and timeouts.
     pub limits: &'a ClusterLimits,
-    /// For the cluster's id.
+    /// The source of the cluster id.
     pub entropy: &'a dyn Entropy,
-    /// Told what is waited for.
+    /// Receives descriptions of the startup progress.
     pub progress: &'a Progress,
 }
 
-/// A member that has not promised after this time is done without.
+/// How long a proposer waits for promises before it abandons its proposal.
 const PROMISE_PATIENCE: Duration = Duration::from_secs(5);
 
 impl Bootstrap<'_> {
-    /// Searches until there is a cluster.
+    /// Runs until a cluster is found or formed.
     ///
     /// # Errors
-    /// As in `BootstrapError`.
+    /// See [`BootstrapError`].
     pub async fn find(&self) -> Result<Found, BootstrapError> {
         if self.discovery == Discovery::Alone {
             return Ok(Found::Begin(self.propose(&BTreeMap::new())?));
@@ -181,13 +185,13 @@ impl Bootstrap<'_> {
     fn say_what_is_missing(&self) {
         if let Some(member) = self.board.recent_reports().first() {
             self.progress.wait_for(format!(
-                "it waits to join the cluster {}, whose node `{}` is starting",
+                "waiting to join the cluster {}, whose node `{}` is starting",
                 member.cluster, member.info.name
             ));
         } else if let Discovery::Expect(expected) = self.discovery {
             let heard = self.board.seeking(RECENT).len();
             self.progress.wait_for(format!(
-                "it looks for its cluster on the bus; {} of the {expected} nodes are there that begin one",
+                "looking for a cluster on the bus; found {} of the {expected} nodes needed to form one",
                 heard + 1
             ));
         }
@@ -206,8 +210,7 @@ impl Bootstrap<'_> {
         heartbeat::tell(self.endpoint, &Heartbeat::Seeking(seeking)).await;
     }
 
-    /// A proposal of this node from before a crash was not carried out, or this node would be a
-    /// member.
+    /// Abandons this node's own proposal. One from before a crash was never executed, or this node would be a member.
     fn forget_own_proposal(&self) -> Result<(), BootstrapError> {
         self.keeper.change(|identity| {
             let node = identity.node;
@@ -219,7 +222,7 @@ impl Bootstrap<'_> {
         Ok(())
     }
 
-    /// Members of a cluster of this name that serve.
+    /// Checks the heartbeats for a cluster that this node can enter.
     fn look_for_members(&self) -> Result<Option<Found>, BootstrapError> {
         let reports = self.board.reports();
         let promise = self.keeper.get().promise;
@@ -235,7 +238,7 @@ impl Bootstrap<'_> {
         let Some(report) = recent.iter().find(|report| report.serving) else {
             return Ok(None);
         };
-        // Promised to others: they will release this node, or begin another cluster.
+        // This node is promised to a proposer, which will either release it or form its cluster.
         if promise.is_some_and(|promise| !left(&promise, &reports)) {
             return Ok(None);
         }
@@ -243,7 +246,7 @@ impl Bootstrap<'_> {
         Ok(Some(Found::Join(report.cluster)))
     }
 
-    /// Drops a promise whose proposer says that it gave its proposal up.
+    /// Drops this node's promise if the proposer has abandoned the proposal.
     fn look_for_release(&self) -> Result<(), BootstrapError> {
         let Some(promise) = self.keeper.get().promise else {
             return Ok(());
@@ -261,7 +264,7 @@ impl Bootstrap<'_> {
         Ok(())
     }
 
-    /// The others to begin with, where this node is the one to propose.
+    /// Returns the other founding members, if this node should propose a cluster now.
     fn partners(&self, searched: Duration) -> Option<BTreeMap<NodeId, NodeInfo>> {
         let identity = self.keeper.get();
         let Discovery::Expect(expected) = self.discovery else {
@@ -281,18 +284,18 @@ impl Bootstrap<'_> {
             return None;
         }
         let all = seeking.into_iter().map(|other| (other.node, other.info));
-        // An odd number of voters; the others join what was begun.
+        // Start with an odd number of voters. The remaining nodes join later.
         let count = largest_odd(all.len() + 1) - 1;
         Some(all.take(count).collect())
     }
 
-    /// Proposes to begin with `others`, and gathers their promises. None where it was given up.
+    /// Proposes a cluster with `others` and collects their promises. Returns `None` if the proposal is abandoned.
     async fn try_to_begin(
         &self,
         others: &BTreeMap<NodeId, NodeInfo>,
     ) -> Result<Option<Found>, BootstrapError> {
         let proposal = self.propose(others)?;
-        tracing::info!(cluster = %proposal.cluster, members = proposal.members.len(), "proposes to begin a cluster");
+        tracing::info!(cluster = %proposal.cluster, members = proposal.members.len(), "proposing to form a cluster");
         let give_up = Instant::now() + PROMISE_PATIENCE;
         let mut missing: Vec<NodeId> = others.keys().copied().collect();
         while !missing.is_empty() {
@@ -350,11 +353,10 @@ impl Bootstrap<'_> {
     }
 }
 
-/// A node that said hello within this time is there.
+/// The maximum age of a heartbeat that counts during discovery.
 const RECENT: Duration = Duration::from_secs(1);
 
-/// Whether the proposer of a promise is a member of another cluster by now, so that its proposal is
-/// void.
+/// Returns whether the proposer has joined another cluster, which voids its proposal.
 fn left(promise: &Proposal, reports: &[Report]) -> bool {
     let own = |report: &&Report| report.node == promise.proposer;
     reports
@@ -363,7 +365,7 @@ fn left(promise: &Proposal, reports: &[Report]) -> bool {
         .is_some_and(|report| report.cluster != promise.cluster)
 }
 
-/// The number of voters that so many nodes begin with.
+/// Returns the number of founding voters for this many nodes.
 fn largest_odd(nodes: usize) -> usize {
     match nodes {
         0..=2 => 1,
@@ -372,7 +374,7 @@ fn largest_odd(nodes: usize) -> usize {
     }
 }
 
-/// Refuses to go on beside nodes that this one cannot understand.
+/// Checks that no node on the bus uses an unsupported protocol version.
 ///
 /// # Errors
 /// `Version`.

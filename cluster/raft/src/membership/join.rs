@@ -1,7 +1,7 @@
-//! How a node that starts comes to be a member: it begins the cluster, is one of those that a cluster began with, or
-//! asks to be taken in. The search for a cluster comes before it, the node's replicas after it. Guarantees: a node
-//! that only starts refuses where its name or its id belongs to others, and where it would compute something else
-//! than they do. Left to others: the system group (`replicas`).
+//! Makes a starting node a member: it forms the cluster, is a founding member, or asks to join.
+//!
+//! Startup fails if the node's id or cluster name conflicts with other nodes, or if it does not support their semantics
+//! version.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -22,19 +22,19 @@ use crate::routing::{REMOVED, Router};
 use crate::rpc::{self, Endpoint, Request, Response};
 use crate::types::{NodeInfo, Proposal};
 
-/// How this node comes to be a member.
+/// The way in which this node becomes a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Entrance {
-    /// It begins the cluster.
+    /// It forms the cluster.
     Begin(Proposal),
     /// It is a member already.
     Member,
-    /// It asks to be taken in.
+    /// It must ask to join.
     Join(ClusterId),
 }
 
-/// Refuses where somebody answers to this node's id already. Where the bus cannot tell, as for a connection
-/// that was just lost, what others say later decides.
+/// Fails if another process already responds under this node's id. If the check is inconclusive, for example after a
+/// lost connection, heartbeats detect the duplicate later.
 pub(crate) async fn refuse_twin(endpoint: &Endpoint) -> Result<(), BootstrapError> {
     let node = endpoint.local;
     for _ in 0..WHO_TRIES {
@@ -44,7 +44,7 @@ pub(crate) async fn refuse_twin(endpoint: &Endpoint) -> Result<(), BootstrapErro
                 return Err(BootstrapError::Twice { node, other });
             }
             Err(ProposeError::Unavailable { .. }) => return Ok(()),
-            other => tracing::debug!(?other, "it is not known whether this node runs already"),
+            other => tracing::debug!(?other, "could not determine whether this node is already running"),
         }
     }
     Ok(())
@@ -53,8 +53,8 @@ pub(crate) async fn refuse_twin(endpoint: &Endpoint) -> Result<(), BootstrapErro
 const WHO_TRIES: usize = 3;
 const WHO_DEADLINE: Duration = Duration::from_millis(200);
 
-/// Finds out how this node comes to be a member, which may take for ever. It may have something of the system group
-/// in its log.
+/// Determines how this node becomes a member, waiting indefinitely for a cluster. `has_system` is whether its log has
+/// data of the system group.
 pub(crate) async fn enter(
     search: &Bootstrap<'_>,
     has_system: bool,
@@ -62,7 +62,7 @@ pub(crate) async fn enter(
     let keeper = search.keeper;
     let identity = keeper.get();
     if let Some(cluster) = identity.cluster {
-        // It may have stopped after it found its cluster and before it was taken in.
+        // The node may have stopped after it found its cluster but before it was admitted.
         return Ok(match has_system {
             true => Entrance::Member,
             false => Entrance::Join(cluster),
@@ -74,7 +74,7 @@ pub(crate) async fn enter(
     if let Some(proposal) = own
         && has_system
     {
-        // It began the cluster, and crashed before it noted so.
+        // The node formed the cluster and crashed before recording that.
         keeper.change(|identity| identity.cluster = Some(proposal.cluster))?;
         return Ok(Entrance::Member);
     }
@@ -91,24 +91,24 @@ pub(crate) async fn enter(
     }
 }
 
-/// A node on its way into its cluster.
+/// The state of a node that is entering its cluster.
 pub(crate) struct Joining<'a> {
     pub(crate) router: &'a Router,
     pub(crate) keeper: &'a Keeper,
     pub(crate) entrance: &'a Entrance,
-    /// The name that the cluster should have.
+    /// The configured cluster name.
     pub(crate) cluster: &'a ClusterName,
     /// This node's name and address.
     pub(crate) info: &'a NodeInfo,
     pub(crate) discovery: Discovery,
-    /// What this program runs.
+    /// The semantics versions that this build supports.
     pub(crate) semantics: Semantics,
-    /// Told what is waited for.
+    /// Receives descriptions of the startup progress.
     pub(crate) progress: &'a Progress,
 }
 
 impl Joining<'_> {
-    /// Waits until the system state names this node, and asks for that where it must.
+    /// Waits until the system state lists this node, sending join requests if necessary.
     pub(crate) async fn finish(&self) -> Result<(), BootstrapError> {
         let mut states = self.router.states.clone();
         let mut asked = None;
@@ -126,12 +126,12 @@ impl Joining<'_> {
                 asked = Some(Instant::now());
                 self.ask(*cluster).await?;
             }
-            // Elapsed time is a reason to look again.
+            // Check again after a timeout too.
             let _ = tokio::time::timeout(MEMBER_PAUSE, states.changed()).await;
         }
     }
 
-    /// Whether this node takes part. Refuses to go on beside others that it does not belong to.
+    /// Returns whether this node is a current member. Fails if it conflicts with other nodes on the bus.
     fn is_member(&self, state: &SystemState, began: Instant) -> Result<bool, BootstrapError> {
         let router = self.router;
         let node = router.endpoint.local;
@@ -141,7 +141,7 @@ impl Joining<'_> {
             router.board.set_cluster(own);
             let is_known = state.members.contains_key(&transport::NodeId(node));
             let is_current = is_known && self.is_at_home(began) && !router.is_removed();
-            // After the look at who is there, so that nobody is counted who was not checked.
+            // Check for rivals last, so that every report counted above has been checked.
             is_member = rivals::awaited(router, own, is_current)?.is_none() && is_current;
         }
         check_version(&router.board)?;
@@ -158,7 +158,7 @@ impl Joining<'_> {
         }
     }
 
-    /// Refuses to compute what scripts mean otherwise than the others.
+    /// Fails if this build does not support the cluster's semantics version.
     fn check_semantics(&self, state: &SystemState) -> Result<(), BootstrapError> {
         let own = self.semantics;
         match state.cluster.is_none() || own.contains(state.semantics) {
@@ -170,7 +170,7 @@ impl Joining<'_> {
         }
     }
 
-    /// Refuses to take part under another name than that of the cluster whose data this is.
+    /// Fails if the configured cluster name differs from the recorded one.
     fn check_cluster_name(&self, recorded: &str) -> Result<(), BootstrapError> {
         let given = self.cluster.as_str();
         match recorded.is_empty() || recorded == given {
@@ -182,18 +182,18 @@ impl Joining<'_> {
         }
     }
 
-    /// Whether this node has met its cluster, and not only what its disk says of it: a leader that a
-    /// quorum follows. One that needs nobody else listens for a while, in case it is on a wrong bus.
+    /// Returns whether this node's system state is confirmed by a live leader rather than only by its disk. A sole
+    /// voter listens for a while first, in case it is on the wrong bus.
     fn is_at_home(&self, began: Instant) -> bool {
         let router = self.router;
         let Some(system) = router.system() else {
             return false;
         };
-        // Members of a later incarnation are not those that the disk names.
+        // A later incarnation may have different members than the local state.
         if router.board.system_incarnation() > system.incarnation {
             return false;
         }
-        // The entries that it replays may name members of long ago.
+        // The entries being replayed may contain outdated memberships.
         if system.group.is_being_repaired() {
             return false;
         }
@@ -203,8 +203,8 @@ impl Joining<'_> {
         match self.discovery {
             Discovery::Alone => true,
             Discovery::Expect(_) if needs_nobody => listened,
-            // What raft remembers of a leader is from before the stop; a report is from now.
-            // And what it says of shards must be as new as that leader's.
+            // Raft's stored leader predates the restart, so use a current report. The local shard map must be as new as
+            // that leader's.
             Discovery::Expect(_) if system.group.leads() => true,
             Discovery::Expect(_) => {
                 let leaders = router.board.system_applied();
@@ -217,27 +217,27 @@ impl Joining<'_> {
         let local = transport::NodeId(self.router.endpoint.local);
         let own = self.keeper.cluster();
         if let Some(Ok(Some(other))) = own.map(|own| rivals::awaited(self.router, own, false)) {
-            let what = format!("the empty cluster {other} has the same name, and has to give way");
+            let what = format!("waiting for the empty cluster {other}, which has the same name, to dissolve");
             return self.progress.wait_for(what);
         }
         let what = match (self.entrance, self.router.system()) {
             (Entrance::Join(cluster), _) => {
-                format!("it has asked the cluster {cluster} to take it in")
+                format!("waiting to be admitted to the cluster {cluster}")
             }
             _ if self.router.is_removed() => REMOVED.to_owned(),
             (_, Some(system)) if !system.group.is_initialised() => {
-                "it has not heard from its cluster yet".to_owned()
+                "waiting for the first message from the cluster".to_owned()
             }
             (_, Some(_)) if state.cluster.is_some() && !state.members.contains_key(&local) => {
                 REMOVED.to_owned()
             }
             (_, Some(system)) => missing_voters(self.router, &system.group, state),
-            (_, None) => "its system group is opened".to_owned(),
+            (_, None) => "opening the system group".to_owned(),
         };
         self.progress.wait_for(what);
     }
 
-    /// Asks any member to have this node taken in. Silence is no refusal.
+    /// Asks the serving members to admit this node. A missing response is not an error.
     async fn ask(&self, cluster: ClusterId) -> Result<(), BootstrapError> {
         let router = self.router;
         let member = Member {
@@ -260,13 +260,13 @@ impl Joining<'_> {
                     return Err(BootstrapError::Refused(reason));
                 }
                 Ok(Response::Failed(refusal @ ProposeError::Unavailable { .. })) => {
-                    tracing::warn!(%refusal, "the cluster does not take this node in yet");
+                    tracing::warn!(%refusal, "the cluster has not admitted this node yet");
                 }
                 Ok(Response::Member(found)) => {
                     let own = cluster;
                     return Err(BootstrapError::OtherCluster { found, own });
                 }
-                other => tracing::debug!(?other, "a member did not answer"),
+                other => tracing::debug!(?other, "a member did not respond to the join request"),
             }
         }
         Ok(())
@@ -276,14 +276,14 @@ impl Joining<'_> {
 const JOIN_AGAIN: Duration = Duration::from_secs(2);
 const MEMBER_PAUSE: Duration = Duration::from_millis(20);
 
-/// Which voters of the system group are missing for a quorum, in words.
+/// Describes which voters the system group lacks for a quorum.
 fn missing_voters(router: &Router, group: &Group, state: &SystemState) -> String {
     let (voters, _) = group.members();
     let (heard, silent): (BTreeSet<u64>, BTreeSet<u64>) =
         voters.iter().partition(|node| router.is_heard(**node));
     let needed = voters.len() / 2 + 1;
     if heard.len() >= needed {
-        return "its system group is electing, or is behind its leader".to_owned();
+        return "the system group is electing a leader, or this node is catching up with it".to_owned();
     }
     let name = |node: &u64| {
         let member = state.members.get(&transport::NodeId(*node));
@@ -294,7 +294,7 @@ fn missing_voters(router: &Router, group: &Group, state: &SystemState) -> String
     };
     let silent: Vec<String> = silent.iter().map(name).collect();
     format!(
-        "the system group has no quorum: {} of {needed} voters that it needs are there; not heard: {}",
+        "the system group has no quorum: {} of the {needed} required voters are reachable; unreachable: {}",
         heard.len(),
         silent.join(", ")
     )

@@ -1,6 +1,4 @@
-//! How a node comes to its cluster and stays known to it. The start of a node comes before it, the system group's record
-//! of members after it. Guarantees: a cluster begins once, with those that promised themselves to it. Left to others:
-//! where shards live (`placement`).
+//! Cluster membership: discovery, bootstrap, joining, and updates of this node's member record.
 
 pub(crate) mod announce;
 pub mod discovery;

@@ -17,11 +17,11 @@ use crate::routing::Router;
 /// The code with which a node ends after its empty cluster has dissolved. Its next start joins the other cluster.
 pub const DISSOLVED: &str = "E-cluster-dissolved";
 
-/// For a starting node: the empty cluster that still serves under its name, and that it has to wait for.
-/// `is_current` says whether the node's own system state is up to date.
+/// For a starting node, returns the empty cluster of the same name that must dissolve first. `is_current` is whether
+/// the node's system state is up to date.
 ///
 /// # Errors
-/// `OtherCluster` if another cluster serves and will not give way.
+/// `OtherCluster` if another cluster is serving and will not dissolve.
 pub(super) fn awaited(
     router: &Router,
     own: ClusterId,
@@ -42,7 +42,7 @@ pub(super) fn awaited(
     Ok(awaited)
 }
 
-/// For a serving node: ends it if its cluster has to give way to another.
+/// Stops a serving node if its cluster must yield to another.
 pub(crate) async fn watch(router: Arc<Router>, keeper: Arc<Keeper>, fatal: Arc<Fatal>) {
     let every = Duration::from_millis(router.limits.report_ms);
     while !router.weight().has_data {
@@ -62,7 +62,7 @@ pub(crate) async fn watch(router: Arc<Router>, keeper: Arc<Keeper>, fatal: Arc<F
     }
 }
 
-/// Another cluster that this node's cluster has to give way to.
+/// Returns a cluster to which this node's cluster must yield.
 fn stronger(router: &Router, own: ClusterId) -> Option<ClusterId> {
     let system = router.system()?.group;
     // An entry that is not applied yet could be a deploy.

@@ -1,6 +1,6 @@
-//! What a node waits for before it serves, and what it knows meanwhile. The steps of its start come before
-//! it, whoever asks while it starts (HTTP) after it. Guarantees: an answer without asking anybody; nothing of
-//! the node is kept alive by it. Left to others: what is said once the node serves (`Groups`).
+//! Exposes the progress and status of a node that is still starting, for the HTTP API.
+//!
+//! Queries use only local data and do not keep the node alive.
 
 use std::sync::{Arc, OnceLock, Weak};
 
@@ -11,19 +11,19 @@ use crate::progress::Progress;
 use crate::state_machine::memory::{Memory, MemoryStatistics};
 use crate::status::{Overview, Status};
 
-/// A node's start, as others may look at it. Clones are of the same start.
+/// A cloneable view of a node's startup.
 #[derive(Clone, Default)]
 pub struct Beginning {
     pub(crate) progress: Progress,
     seen: Arc<OnceLock<(Weak<Overview>, Weak<Memory>)>>,
 }
 
-/// Counts of a node that starts.
+/// The statistics of a starting node.
 #[derive(Debug, Clone, Copy)]
 pub struct Counts {
-    /// Of its log.
+    /// The log's counters.
     pub log: LogStatistics,
-    /// Of its memory.
+    /// The memory usage.
     pub memory: MemoryStatistics,
     /// Whether its disk is full.
     pub is_full: bool,
@@ -36,28 +36,28 @@ impl std::fmt::Debug for Beginning {
 }
 
 impl Beginning {
-    /// What it waits for, in words; empty where nothing was said yet.
+    /// Returns a description of the current startup step, or an empty string before the first.
     #[must_use]
     pub fn waits(&self) -> String {
         self.progress.waits()
     }
 
-    /// There is something to look at from now on.
+    /// Makes the node's status and statistics available.
     pub(super) fn know(&self, overview: &Arc<Overview>, memory: &Arc<Memory>) {
-        // A start that is tried again has a `Beginning` of its own.
+        // A retried start uses a new `Startup`.
         let _ = self
             .seen
             .set((Arc::downgrade(overview), Arc::downgrade(memory)));
     }
 
-    /// The cluster as its disk knows it, and what was heard since.
+    /// Returns the cluster status according to the local disk and the heartbeats received so far.
     pub async fn status(&self) -> Option<(Arc<SystemState>, Status)> {
         let overview = self.seen.get()?.0.upgrade()?;
         let state = Arc::clone(&overview.router.states.borrow());
         Some((state, overview.status().await))
     }
 
-    /// What it counts.
+    /// Returns the node's statistics, once they are available.
     #[must_use]
     pub fn counts(&self) -> Option<Counts> {
         let (overview, memory) = self.seen.get()?;

@@ -1,5 +1,4 @@
-//! Settings of a node's groups, with their defaults. The node's program builds them from its own configuration. Left to
-//! others: limits that bear on a turn (they travel in the log).
+//! The configuration of a node's groups, with its defaults.
 
 use transport::ClusterName;
 
@@ -15,36 +14,36 @@ use crate::types::NodeInfo;
 /// Settings of a node's groups.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The cluster's name: nodes of one name on one bus are one cluster.
+    /// The cluster's name. Nodes with the same name on the same bus form one cluster.
     pub cluster: ClusterName,
-    /// This node's name and HTTP address, told to the others.
+    /// This node's name and HTTP address, as advertised to other nodes.
     pub info: NodeInfo,
-    /// With whom a cluster begins, where there is none.
+    /// The condition for forming a new cluster.
     pub discovery: Discovery,
-    /// Whether this node goes on alone as the system group: after the loss of most of its voters.
+    /// Whether to recover the system group with this node as its only member, after it lost its quorum.
     pub recover_system: bool,
-    /// How a cluster is made, where this node makes it.
+    /// The parameters of a cluster that this node forms.
     pub founding: Founding,
-    /// Told what the start waits for.
+    /// Receives the startup progress.
     pub beginning: Beginning,
-    /// Times of raft.
+    /// Raft's timeouts.
     pub timing: Timing,
-    /// Bounds of the log.
+    /// The limits of the log.
     pub log_limits: LogLimits,
-    /// Bounds of proposing.
+    /// The limits on proposals.
     pub proposer_limits: ProposerLimits,
-    /// How long large payloads are kept.
+    /// The retention of external payloads.
     pub payload_limits: PayloadLimits,
-    /// Bounds of memory.
+    /// The memory limits.
     pub memory_limits: MemoryLimits,
-    /// Bounds of driving.
+    /// The limits of the shard drivers.
     pub driver_limits: DriverLimits,
-    /// Times between nodes.
+    /// The intervals and timeouts between nodes.
     pub cluster_limits: ClusterLimits,
 }
 
 impl Config {
-    /// Defaults, with 16 shards.
+    /// Returns the default configuration, with 16 shards.
     #[must_use]
     pub fn new(cluster: ClusterName, info: NodeInfo, discovery: Discovery) -> Self {
         let founding = Founding {
@@ -70,10 +69,10 @@ impl Config {
         }
     }
 
-    /// Allows for messages between nodes that take up to so long there and back.
+    /// Adjusts the timeouts to the given round-trip time between nodes.
     pub fn reach(&mut self, round_trip_ms: u64) {
         self.timing = Timing::for_round_trip(round_trip_ms);
-        // A request to a leader waits for the leader's own round trip, too.
+        // A request to a leader also waits for the leader's own round trip.
         let first_try_ms = &mut self.cluster_limits.first_try_ms;
         *first_try_ms = (*first_try_ms).max(4 * round_trip_ms);
     }

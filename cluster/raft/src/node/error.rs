@@ -1,5 +1,4 @@
-//! Why a node's groups do not start, or do not go on in a new incarnation. Every step of a start comes before
-//! it, the composition of the node after it.
+//! The errors of node startup.
 
 use transport::BusError;
 
@@ -12,7 +11,7 @@ use crate::records::quarantine::QuarantineError;
 use crate::replicas::ReplicaError;
 use crate::types::NodeId;
 
-/// Why a node's groups do not start.
+/// An error from starting a node's groups.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// The identity cannot be used.
@@ -21,30 +20,31 @@ pub enum StartError {
     /// The log cannot be used.
     #[error(transparent)]
     Log(#[from] LogError),
-    /// The fences cannot be read.
+    /// The quarantine records cannot be read.
     #[error(transparent)]
     Quarantine(#[from] QuarantineError),
-    /// No cluster.
+    /// The node cannot find, form or join a cluster.
     #[error(transparent)]
     Bootstrap(#[from] BootstrapError),
-    /// The bus refuses.
+    /// The bus rejected a subscription.
     #[error(transparent)]
     Bus(#[from] BusError),
-    /// A group does not open.
+    /// A group cannot be opened.
     #[error(transparent)]
     Group(#[from] GroupError),
-    /// A replica cannot take part.
+    /// A replica cannot be opened.
     #[error(transparent)]
     Replica(#[from] ReplicaError),
-    /// The incarnations of this node's groups cannot be read or noted.
+    /// The incarnation file cannot be read or written.
     #[error(transparent)]
     Incarnations(#[from] IncarnationsError),
     /// The system group's state cannot be read.
-    #[error("E-system-state: the system group's state cannot be read: {0}")]
+    #[error("E-system-state: cannot read the system group's state: {0}")]
     System(String),
-    /// The log of a node that has no others to learn from is gone.
+    /// The log of a single-node cluster is missing.
     #[error(
-        "E-log-lost: the log of node {node:016x} is gone, and there is no other node to learn from; restore the log folder, or remove the whole data folder to begin a new cluster"
+        "E-log-lost: the log of node {node:016x} is missing, and there is no other node to copy it from; restore \
+         the log directory, or remove the whole data directory to create a new cluster"
     )]
     LogLost {
         /// The node.

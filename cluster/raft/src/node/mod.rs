@@ -1,7 +1,7 @@
-//! All groups of a node: what the node's program starts, asks and stops. Its gateway comes before it; the system
-//! group, the shards of this node and, through the bus, the other nodes after it. Guarantees: what
-//! was acknowledged is flushed on a quorum; a node whose log was lost never votes under its old id;
-//! a stop hands the leads over first. Left to others: HTTP, deploys, what a client is told.
+//! `Groups`, the interface through which the server starts, uses and stops all raft groups of a node.
+//!
+//! Acknowledged commands are flushed on a quorum. A node that lost its log never votes under its old id. A graceful
+//! stop transfers leadership first.
 
 pub mod beginning;
 mod config;
@@ -51,11 +51,11 @@ use parts::Parts;
 pub use ports::Ports;
 use tasks::Running;
 
-/// How many there are of something, by names.
+/// Counts by worker or service name.
 type Counted = Result<Vec<(Address, u64)>, QueryError>;
 
-/// All groups of a node. Clones are the same node. Dropping the last one without `shutdown` is a
-/// crash: nothing is handed over, nothing is flushed.
+/// A cloneable handle to all groups of a node. Dropping the last one without `shutdown` acts like a crash: nothing is
+/// transferred or flushed.
 #[derive(Clone)]
 pub struct Groups {
     inner: Arc<Inner>,
@@ -70,19 +70,19 @@ struct Inner {
 
 impl Drop for Inner {
     fn drop(&mut self) {
-        // The router and the groups know each other; without this they would keep each other.
+        // Break the reference cycle between the router and the shards.
         drop(self.parts.router.open.take_shards());
     }
 }
 
-/// Futures are boxed here. Whoever polls an async function compiles it: without that, each crate above this one would
-/// compile openraft again.
+/// The futures are boxed because an async function is compiled in the crate that polls it, so every dependent crate
+/// would otherwise compile openraft again.
 impl Groups {
-    /// Starts: finds or begins the cluster, opens the system group and this node's shards. Returns
-    /// when this node is a member and its shards are open; `wait_ready` says when it serves.
+    /// Finds or forms the cluster, then opens the system group and this node's shards. Returns once they are open; use
+    /// `wait_ready` to wait for leaders.
     ///
     /// # Errors
-    /// As in `StartError`. A node that cannot find its cluster goes on looking.
+    /// See [`StartError`]. If no cluster is found, the search continues indefinitely.
     pub fn start(config: Config, ports: Ports) -> BoxFuture<'static, Result<Self, StartError>> {
         Box::pin(async move {
             let handler = Arc::default();
@@ -104,31 +104,31 @@ impl Groups {
         &self.inner.parts.router
     }
 
-    /// This node's id.
+    /// Returns this node's id.
     #[must_use]
     pub fn local(&self) -> NodeId {
         self.router().endpoint.local
     }
 
-    /// This incarnation of the node; part of every gateway sequence.
+    /// Returns this node's incarnation, which is part of every gateway sequence number.
     #[must_use]
     pub fn incarnation(&self) -> Incarnation {
         self.inner.parts.keeper.incarnation()
     }
 
-    /// The cluster.
+    /// Returns the id of this node's cluster.
     #[must_use]
     pub fn cluster(&self) -> Option<ClusterId> {
         self.inner.parts.keeper.cluster()
     }
 
-    /// This node's wall clock as far as it is believed, in milliseconds since 1970: for stamps.
+    /// Returns the wall clock in Unix milliseconds, clamped to the trusted range, for message stamps.
     #[must_use]
     pub fn wall_ms(&self) -> u64 {
         self.router().board.time().believed_ms()
     }
 
-    /// The subjects of the cluster.
+    /// Returns the cluster's bus subjects.
     #[must_use]
     pub fn subjects(&self) -> &Subjects {
         &self.router().endpoint.subjects
@@ -137,7 +137,7 @@ impl Groups {
     /// Proposes to a shard that this node leads.
     ///
     /// # Errors
-    /// `NotLeader` with a hint where it does not, and as in `ProposeError`.
+    /// `NotLeader` with a hint if it does not; otherwise see [`ProposeError`].
     pub fn propose(
         &self,
         shard: ShardId,
@@ -146,11 +146,11 @@ impl Groups {
         Box::pin(self.router().propose(shard, commands))
     }
 
-    /// Proposes to the leader of a shard, wherever it is, until `deadline`. The commands may be
-    /// proposed more than once, so they must be known by a gateway sequence or have no effect twice.
+    /// Proposes to a shard's leader on any node, retrying until `deadline`. The commands may be committed more than
+    /// once, so they must be idempotent or carry a gateway sequence number.
     ///
     /// # Errors
-    /// `TooLarge` and `Overloaded` at once; else the last reason when the time is over.
+    /// `TooLarge` and `Overloaded` immediately; otherwise the last error before the deadline.
     pub fn submit(
         &self,
         shard: ShardId,
@@ -160,11 +160,11 @@ impl Groups {
         Box::pin(self.router().submit(shard, commands, deadline))
     }
 
-    /// Proposes to the system group, wherever its leader is, until `deadline`. The commands may be
-    /// proposed more than once.
+    /// Proposes to the system leader on any node, retrying until `deadline`. The commands may be committed more than
+    /// once.
     ///
     /// # Errors
-    /// As of `submit`.
+    /// As for `submit`.
     pub fn propose_system(
         &self,
         commands: Vec<SystemCommand>,
@@ -176,27 +176,27 @@ impl Groups {
         })
     }
 
-    /// The system group's state, and every change of it.
+    /// Subscribes to the system group's state.
     #[must_use]
     pub fn system(&self) -> watch::Receiver<Arc<SystemState>> {
         self.router().states.clone()
     }
 
-    /// The node that leads a shard, by what this node knows.
+    /// Returns the shard's leader as known to this node.
     #[must_use]
     pub fn leader_of(&self, shard: ShardId) -> Option<NodeId> {
         self.router().leader_of(shard)
     }
 
-    /// Whether this node leads a shard.
+    /// Returns whether this node leads `shard`.
     #[must_use]
     pub fn leads(&self, shard: ShardId) -> bool {
         let local = self.router().local(shard);
         local.is_some_and(|local| local.group.leads())
     }
 
-    /// The term in which this node answers a read of a shard now without asking the others; none where it would ask, or
-    /// does not lead. No node does so after one of a later term did.
+    /// Returns the term in which this node holds the shard's read lease, if it does. No node holds a lease after one of
+    /// a later term has been held.
     pub fn lease(&self, shard: ShardId) -> BoxFuture<'_, Option<u64>> {
         Box::pin(async move {
             let local = self.router().local(shard)?;
@@ -204,18 +204,18 @@ impl Groups {
         })
     }
 
-    /// Whether this node holds a replica of a shard. One that is being rebuilt does not count.
+    /// Returns whether this node has a replica of `shard` that is not being rebuilt.
     #[must_use]
     pub fn holds(&self, shard: ShardId) -> bool {
         let local = self.router().local(shard);
         local.is_some_and(|local| !local.group.is_being_repaired())
     }
 
-    /// A reader of a shard whose replica is here. If `linearisable`, it sees everything that was
-    /// committed before this call.
+    /// Returns a reader for the local replica of `shard`. If `linearisable` is set, it sees everything committed before
+    /// this call.
     ///
     /// # Errors
-    /// `NotLeader`, with a node to ask, where no replica is here.
+    /// `NotLeader`, with a hint, if there is no local replica.
     pub fn read(
         &self,
         shard: ShardId,
@@ -224,30 +224,30 @@ impl Groups {
         Box::pin(self.router().read(shard, linearisable))
     }
 
-    /// News of a shard whose replica is here: subscribe before proposing what is waited for.
+    /// Subscribes to the events of a local shard replica. Subscribe before proposing the command that causes the event.
     #[must_use]
     pub fn subscribe(&self, shard: ShardId) -> Option<broadcast::Receiver<News>> {
         let local = self.router().local(shard)?;
         Some(local.subscribe())
     }
 
-    /// News of one topic of a shard whose replica is here.
+    /// Subscribes to one topic of a local shard replica's events.
     #[must_use]
     pub fn listen(&self, shard: ShardId, topic: Topic) -> Option<TopicNews> {
         let local = self.router().local(shard)?;
         Some(local.listen(topic))
     }
 
-    /// Answers calls of other nodes' programs from now on. Only the first handler counts.
+    /// Sets the handler for `call` requests from other nodes. Only the first handler is used.
     pub fn set_handler(&self, handler: Arc<dyn CallHandler>) {
-        // A second handler is a fault of the program and changes nothing.
+        // A second handler is a bug in the caller and is ignored.
         let _ = self.inner.handler.set(handler);
     }
 
-    /// Sends bytes to the program of another node and waits for its answer.
+    /// Sends bytes to the call handler of another node and waits for its response.
     ///
     /// # Errors
-    /// As of `rpc::ask`.
+    /// As for `rpc::call`.
     pub fn call(
         &self,
         node: NodeId,
@@ -257,14 +257,14 @@ impl Groups {
         Box::pin(self.router().call(node, call, deadline))
     }
 
-    /// Counts of the log: flushes, entries, bytes.
+    /// Returns the log's counters.
     #[must_use]
     pub fn log_statistics(&self) -> LogStatistics {
         self.inner.parts.opener.log.statistics()
     }
 
-    /// The history that the shards of this node keep together, and how many bytes of it they may keep; 0:
-    /// all that retention leaves. Shards that cannot be read count nothing.
+    /// Returns the total history size of the local shards, and its limit (0 if unlimited). Unreadable shards are
+    /// skipped.
     #[must_use]
     pub fn history(&self) -> (HistorySize, u64) {
         let mut sum = HistorySize::default();
@@ -277,38 +277,37 @@ impl Groups {
         (sum, self.inner.history_bytes_max)
     }
 
-    /// Counts of this node's damaged replicas, and of their repairs.
+    /// Returns the counts of damaged and repaired replicas on this node.
     #[must_use]
     pub fn repairs(&self) -> RepairStatistics {
         let overview = &self.inner.parts.overview;
         overview.repairs.statistics(&overview.groups())
     }
 
-    /// The problems of this node.
+    /// Returns this node's health problems.
     #[must_use]
     pub fn problems(&self) -> Vec<Problem> {
         self.inner.parts.overview.health().problems
     }
 
-    /// Adds the problems that `source` lists to every report of this node. Only the first source counts.
+    /// Adds the problems that `source` lists to every report of this node. Only the first source is used.
     pub fn set_problem_source(&self, source: ProblemSource) {
         let _ = self.inner.parts.overview.other_problems.set(source);
     }
 
-    /// Snapshots that this node sends to others.
+    /// Returns the counts of outgoing snapshots.
     #[must_use]
     pub fn snapshots(&self) -> OutgoingStatistics {
         self.inner.parts.opener.network.sending()
     }
 
-    /// What workers did in the shards that this node leads, by their names.
+    /// Returns the worker statistics of the shards that this node leads, by name.
     #[must_use]
     pub fn activity(&self) -> Vec<(Namespace, String, WorkerActivity)> {
         self.inner.parts.opener.activity.all()
     }
 
-    /// How many instances of each name do what, in the shards that this node leads. Shards that have not counted them
-    /// say nothing.
+    /// Returns the instance counts by name in the shards that this node leads. Shards without counts are skipped.
     #[must_use]
     pub fn census(&self) -> BTreeMap<Address, Census> {
         let mut all = BTreeMap::<Address, Census>::new();
@@ -321,19 +320,19 @@ impl Groups {
         all
     }
 
-    /// How many messages wait for the instances of each name, in the shards that this node leads.
+    /// Returns the pending messages by worker name in the shards that this node leads.
     #[must_use]
     pub fn backlog(&self) -> BTreeMap<Address, u64> {
         self.sums(query::backlog)
     }
 
-    /// How many requests wait for each service, or for its answer, in the shards that this node leads.
+    /// Returns the queued and in-flight requests by service in the shards that this node leads.
     #[must_use]
     pub fn requests_waiting(&self) -> BTreeMap<Address, u64> {
         self.sums(query::requests_waiting)
     }
 
-    /// What the shards that this node leads count by name. One that cannot be read counts nothing.
+    /// Sums `count` over the shards that this node leads. Unreadable shards are skipped.
     fn sums(&self, count: fn(&dyn StateRead) -> Counted) -> BTreeMap<Address, u64> {
         let mut all = BTreeMap::<Address, u64>::new();
         for local in self.router().led() {
@@ -344,19 +343,19 @@ impl Groups {
         all
     }
 
-    /// What the node's shards take of its memory.
+    /// Returns the memory usage of the node's shards.
     #[must_use]
     pub fn memory_statistics(&self) -> MemoryStatistics {
         self.inner.parts.opener.memory.statistics()
     }
 
-    /// Large payloads that stand beside the log of this node.
+    /// Returns the statistics of this node's external payloads.
     #[must_use]
     pub fn payload_statistics(&self) -> PayloadStatistics {
         self.inner.parts.opener.network.payloads.store.statistics()
     }
 
-    /// Whether this node serves: it knows the shards, and the leader of each.
+    /// Returns whether this node knows the shard map and a leader for every shard.
     #[must_use]
     pub fn is_ready(&self) -> bool {
         let router = self.router();
@@ -365,7 +364,7 @@ impl Groups {
         state.cluster.is_some() && !state.shards.is_empty() && state.shards.keys().all(led)
     }
 
-    /// Waits until this node serves. False when the time is over.
+    /// Waits until `is_ready`. Returns false on a timeout.
     pub async fn wait_ready(&self, at_most: Duration) -> bool {
         let end = Instant::now() + at_most;
         while !self.is_ready() {
@@ -377,28 +376,27 @@ impl Groups {
         true
     }
 
-    /// The cluster as this node knows it, with the hashes of its own replicas' states now.
+    /// Returns the cluster status as known to this node, with the current state hashes of its own replicas.
     pub fn status(&self) -> BoxFuture<'_, Status> {
         Box::pin(self.inner.parts.overview.status())
     }
 
-    /// The replicas of a shard, with what was heard of each last.
+    /// Returns the last known status of each replica of `shard`.
     #[must_use]
     pub fn replicas(&self, shard: ShardId) -> Vec<ReplicaStatus> {
         self.inner.parts.overview.replicas(shard)
     }
 
-    /// The places that would make replicas and leads even by number and by load, as this node knows
-    /// both.
+    /// Computes placements that balance replicas and leaders by count and by load.
     #[must_use]
     pub fn even_by_load(&self) -> Vec<(ShardId, Place)> {
         placement::even_by_load(&self.inner.parts.overview)
     }
 
-    /// Records that a member drains or takes part again; placement does the rest.
+    /// Marks a member as draining or active. The placement controller then moves its replicas.
     ///
     /// # Errors
-    /// As of `propose_system`; a refusal is an outcome.
+    /// As for `propose_system`. A rejection is returned as an outcome.
     pub async fn set_draining(
         &self,
         node: NodeId,
@@ -416,24 +414,24 @@ impl Groups {
             .await
     }
 
-    /// Whether this node leads the system group.
+    /// Returns whether this node leads the system group.
     #[must_use]
     pub fn leads_system(&self) -> bool {
         let system = self.router().system();
         system.is_some_and(|system| system.group.leads())
     }
 
-    /// Whether too few of the voters of the system group are heard for it to go on by itself.
+    /// Returns whether too few voters of the system group are reachable for a quorum.
     #[must_use]
     pub fn system_has_no_quorum(&self) -> bool {
         system_recovery::has_no_quorum(self.router())
     }
 
-    /// Lets this node go on alone as the system group, from what it holds. Whoever asks has looked
-    /// whether it has no quorum.
+    /// Recovers the system group from the local replica, with this node as its only member. The caller must first check
+    /// that it has no quorum.
     ///
     /// # Errors
-    /// `Unavailable` where this node does not come to lead.
+    /// `Unavailable` if this node does not become the leader.
     pub fn recover_system(&self) -> BoxFuture<'_, Result<(), ProposeError>> {
         Box::pin(async move {
             let parts = &self.inner.parts;
@@ -446,10 +444,10 @@ impl Groups {
         })
     }
 
-    /// Hands the lead of a shard to another node that holds it.
+    /// Transfers the leadership of `shard` to another of its replicas.
     ///
     /// # Errors
-    /// `NotLeader` where this node does not lead it; `Unavailable` where it was not taken over.
+    /// `NotLeader` if this node is not the leader; `Unavailable` if the transfer fails.
     pub fn transfer(&self, shard: ShardId, to: NodeId) -> BoxFuture<'_, Result<(), ProposeError>> {
         Box::pin(async move {
             let router = self.router();
@@ -466,34 +464,34 @@ impl Groups {
         })
     }
 
-    /// Hands over every lead that another node can take.
+    /// Transfers every leadership that another node can take.
     pub fn hand_over(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             for (group, to, error) in transfer::all(self.router(), Clocks::Preferred).await {
-                tracing::warn!(group = %group.id(), to, %error, "a lead was not handed over");
+                tracing::warn!(group = %group.id(), to, %error, "failed to transfer leadership");
             }
         })
     }
 
-    /// Whether this node was removed from its cluster.
+    /// Returns whether this node was removed from its cluster.
     #[must_use]
     pub fn is_removed(&self) -> bool {
         self.router().is_removed()
     }
 
-    /// Why this node takes no new work for want of room on its disk, where that is so.
+    /// Returns the error message if the disk is too full to accept new work.
     #[must_use]
     pub fn shortage(&self) -> Option<String> {
         self.inner.parts.opener.log.shortage()
     }
 
-    /// Waits until this node cannot go on, and says why. Whoever waits ends the process: its log or its
-    /// store does not know what is on disk, or its id is not its own.
+    /// Waits for a fatal error and returns its message. The caller must then exit, because a write failed or another
+    /// process has this node's id.
     pub async fn failed(&self) -> String {
         self.inner.parts.fatal.wait().await
     }
 
-    /// Stops at once, as a killed process does: nothing is handed over, nothing more is flushed.
+    /// Stops immediately, like a killed process, without transferring leadership or flushing.
     pub fn abort(&self) {
         let running = &self.inner.running;
         let running = running
@@ -504,7 +502,7 @@ impl Groups {
         drop(running);
     }
 
-    /// Hands the leads over, stops taking part, and makes everything durable.
+    /// Transfers leadership, stops all groups, and flushes their state.
     pub fn shutdown(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             self.hand_over().await;
@@ -519,10 +517,10 @@ impl Groups {
         })
     }
 
-    /// Makes the cut of a backup through all shards, and holds their states from before it.
+    /// Starts a consistent backup of all groups.
     ///
     /// # Errors
-    /// A shard has no leader, or something changed again and again while it began.
+    /// Fails if a shard has no leader or all attempts fail.
     pub fn begin_backup<'a>(
         &'a self,
         program: &'a str,
@@ -530,26 +528,26 @@ impl Groups {
         Box::pin(self.inner.parts.backups.begin(program))
     }
 
-    /// Goes on with a backup that this node began, where a group's part begins: at that byte of the file.
+    /// Resumes a backup that this node started. `offset` must be the start of a group's section.
     ///
     /// # Errors
-    /// Nothing is held of it any more, or no part begins there.
+    /// Fails if the backup is no longer held or no section starts at `offset`.
     pub fn resume_backup(&self, cut: u64, offset: u64) -> Result<Backup, HoldError> {
         self.inner.parts.backups.resume(cut, offset)
     }
 
-    /// Lets go what is held for a backup of this node, which is whole where it was wanted. False where nothing is held.
+    /// Releases the data held for a downloaded backup. Returns false if the backup is unknown.
     #[must_use]
     pub fn release_backup(&self, cut: u64) -> bool {
         self.inner.parts.backups.release(cut)
     }
 
-    /// Tells all nodes how this one is, now.
+    /// Triggers an immediate status report to all nodes.
     pub fn report_soon(&self) {
         self.inner.parts.reporter.soon.ring();
     }
 }
 
 const READY_PAUSE: Duration = Duration::from_millis(2);
-/// How long a system group of one may take to elect itself.
+/// The time allowed for a recovered system group to elect its only member.
 const LEADERSHIP_PATIENCE: Duration = Duration::from_secs(10);

@@ -1,5 +1,4 @@
-//! What a node is made of. `start` makes each part from those below it, in the order of the rooms, and `Groups` asks
-//! them. Guarantees: no room below knows this list.
+//! Constructs a node's components in dependency order. No lower module depends on this one.
 
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -30,23 +29,22 @@ use crate::status::Overview;
 
 /// The parts of a node.
 pub(super) struct Parts {
-    /// Who this node is.
+    /// This node's identity.
     pub(super) keeper: Arc<Keeper>,
-    /// Opens groups; has the log, the network and the memory that they share.
+    /// Opens groups, and owns the log, network and memory budget that they share.
     pub(super) opener: Arc<Opener>,
-    /// Finds leaders.
     pub(super) router: Arc<Router>,
     pub(super) backups: Backups,
-    /// What this node sees of the cluster.
+    /// This node's view of the cluster.
     pub(super) overview: Arc<Overview>,
     pub(super) system: Arc<SystemGroup>,
     pub(super) replicas: Arc<Replicas>,
     pub(super) reporter: Arc<Reporter>,
-    /// Why this node ends.
+    /// The fatal error that stops this node, if any.
     pub(super) fatal: Arc<Fatal>,
 }
 
-/// Finds leaders, with no replica open yet.
+/// Creates the router, with no replicas open.
 pub(super) fn router(
     config: &Config,
     prepared: &Prepared,
@@ -63,7 +61,7 @@ pub(super) fn router(
     })
 }
 
-/// Makes backups, and holds what those of other nodes need.
+/// Creates the backup coordinator and the holds.
 pub(super) fn backups(ports: &Ports, prepared: &Prepared, router: &Arc<Router>) -> Backups {
     let payloads = Arc::clone(&prepared.network.payloads.store);
     Backups {
@@ -74,10 +72,10 @@ pub(super) fn backups(ports: &Ports, prepared: &Prepared, router: &Arc<Router>) 
 }
 
 impl Parts {
-    /// All parts. `states` gets the system group's state and every change of it.
+    /// Creates all components. The system state is published to `states`.
     ///
     /// # Errors
-    /// A record of this node cannot be read.
+    /// Fails if the quarantine or incarnation records cannot be read.
     pub(super) fn new(
         config: &Config,
         ports: &Ports,

@@ -1,5 +1,4 @@
-//! Everything that the groups of a node are given from outside. The node's program builds it for production, a test or a
-//! simulation its own. Left to others: what stands behind a port.
+//! The dependencies injected into a node's groups. Production, tests and the simulation each provide their own.
 
 use std::sync::Arc;
 
@@ -14,33 +13,33 @@ use crate::ports::{Clock, Entropy};
 use crate::rpc::Buses;
 use crate::state_machine::apply_threads::ApplyThreads;
 
-/// Everything that the groups of a node are given.
+/// The dependencies of a node's groups.
 #[derive(Clone)]
 pub struct Ports {
     /// Connections to the bus.
     pub buses: Buses,
     /// The clocks.
     pub clock: Arc<dyn Clock>,
-    /// Chance.
+    /// The source of randomness.
     pub entropy: Arc<dyn Entropy>,
-    /// The folder of the node's identity.
+    /// The directory of the node's identity.
     pub identity_disk: Arc<dyn Disk>,
-    /// The folder of the log.
+    /// The directory of the log.
     pub log_disk: Arc<dyn Disk>,
-    /// The folder of snapshots that are being received. Emptied at the start.
+    /// The directory for incoming snapshots, which is emptied at startup.
     pub spool_disk: Arc<dyn Disk>,
-    /// The folder of large payloads, beside the log.
+    /// The directory of external payloads.
     pub payload_disk: Arc<dyn Disk>,
     /// State stores.
     pub stores: Arc<dyn StoreProvider>,
-    /// What runs turns: `cluster::engine::script::ScriptEngine`, or a model.
+    /// The engine that runs turns: `cluster::engine::script::ScriptEngine`, or a model in tests.
     pub engine: Arc<dyn Engine>,
-    /// Where entries are applied.
+    /// The threads that apply entries.
     pub apply: Arc<dyn ApplyThreads>,
-    /// Makes the HTTP requests of workers.
+    /// The client for workers' HTTP requests.
     pub http: Arc<dyn HttpClient>,
-    /// Says what workers reach on the bus.
+    /// The permissions of workers on the bus.
     pub reach: Arc<dyn Reach>,
-    /// Where spans go.
+    /// The sink for message spans.
     pub spans: Arc<dyn SpanSink>,
 }

@@ -1,6 +1,7 @@
-//! What a node has before it looks for its cluster: its identity, its log, and its way to the others. The start comes
-//! after it. Guarantees: the log is never used under an id that voted with another; nobody is heard before another
-//! process under this node's id was ruled out. Left to others: the cluster (`membership`).
+//! The first phase of startup: loads the identity, opens the log, and connects to the bus.
+//!
+//! A node id is only ever used with one log. The node checks for another process with its id before it receives any
+//! messages.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +27,7 @@ use crate::rpc::Endpoint;
 use crate::state_machine::spool;
 use crate::types::NodeId;
 
-/// What a start has before it has a cluster.
+/// The components that exist before the node has a cluster.
 pub(super) struct Prepared {
     pub(super) keeper: Arc<Keeper>,
     pub(super) network: Arc<Network>,
@@ -36,7 +37,7 @@ pub(super) struct Prepared {
     pub(super) server: Server,
 }
 
-/// Reads who this node is, opens its log, and listens.
+/// Loads the identity, opens the log, and starts receiving heartbeats and raft messages.
 pub(super) async fn prepare(config: &Config, ports: &Ports) -> Result<Prepared, StartError> {
     let file = IdentityFile::new(Arc::clone(&ports.identity_disk));
     let identity = identify(config, ports, &file)?;
@@ -76,7 +77,7 @@ pub(super) async fn prepare(config: &Config, ports: &Ports) -> Result<Prepared, 
     })
 }
 
-/// This node's way to the others, with the payloads beside its log. Nothing is received yet.
+/// Opens the payload store and creates the raft network, which does not receive anything yet.
 async fn connect(
     config: &Config,
     ports: &Ports,
@@ -92,7 +93,7 @@ async fn connect(
     let payloads = blocking::run(move || PayloadStore::open(disk, reserve, limits)).await;
     let payloads = payloads
         .and_then(|opened| opened)
-        .map_err(|error| StartError::System(format!("the folder of payloads: {error}")))?;
+        .map_err(|error| StartError::System(format!("cannot open the payload directory: {error}")))?;
     let endpoint = Arc::new(Endpoint {
         local,
         subjects: Subjects::new(&config.cluster),
@@ -114,7 +115,7 @@ async fn connect(
     ))
 }
 
-/// The identity of before; a new one for a new node, and for one whose log was lost or whose cluster dissolved.
+/// Returns the stored identity, or a new one if the node is new, its log was lost, or its cluster dissolved.
 fn identify(config: &Config, ports: &Ports, file: &IdentityFile) -> Result<Identity, StartError> {
     let Some(identity) = file.load()? else {
         return Ok(Identity::fresh(&*ports.entropy));
@@ -138,12 +139,12 @@ fn identify(config: &Config, ports: &Ports, file: &IdentityFile) -> Result<Ident
     }
     tracing::error!(
         node = identity.node,
-        "the log of this node is gone; it never votes under its old id again and joins as a new node"
+        "this node's log is missing; it joins as a new node and never votes under its old id again"
     );
     join_as_new_node(ports)
 }
 
-/// Removes the state that belonged to a log that is gone, and makes an identity that never founds a cluster.
+/// Removes the state that belonged to a lost log, and creates an identity that can only join an existing cluster.
 fn join_as_new_node(ports: &Ports) -> Result<Identity, StartError> {
     for group in ports.stores.groups().map_err(|error| store_error(&error))? {
         ports

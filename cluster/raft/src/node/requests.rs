@@ -1,6 +1,4 @@
-//! Answers what other nodes ask this one. `rpc` comes before it; the local proposers, the
-//! keeper of the identity and the node's own handler after it. Guarantees: every request gets an
-//! answer; a proposal is taken only where this node leads. Left to others: trying elsewhere.
+//! Handles RPC requests from other nodes. Every request gets a response, and only a leader accepts proposals.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -18,7 +16,7 @@ use crate::routing::Router;
 use crate::rpc::{CallHandler, Request, Requests, Response};
 use crate::types::NodeInfo;
 
-/// What answers.
+/// The dependencies of the request handler.
 pub(crate) struct Answers {
     pub(crate) router: Arc<Router>,
     pub(crate) keeper: Arc<Keeper>,
@@ -69,7 +67,7 @@ impl Answers {
             | Request::PutPayload { .. }
             | Request::GetPayload(_)) => self.payloads.answer(request).await,
             Request::Piece(_) | Request::Rest { .. } => Err(ProposeError::Unavailable {
-                reason: "a piece stands where a whole request has to".to_owned(),
+                reason: "received a piece instead of a complete request".to_owned(),
             }),
         }
     }
@@ -96,14 +94,14 @@ impl Answers {
             .await?;
         match outcomes.first() {
             Some(SystemOutcome::Done { .. }) => {
-                tracing::info!(%node, "a node joined");
+                tracing::info!(%node, "node joined");
                 Ok(Response::Joined)
             }
             Some(SystemOutcome::Refused(refusal)) => Err(ProposeError::Unavailable {
                 reason: format!("{}: {}", refusal.code, refusal.message),
             }),
             None => Err(ProposeError::Unknown {
-                reason: "no outcome".to_owned(),
+                reason: "the join produced no outcome".to_owned(),
             }),
         }
     }

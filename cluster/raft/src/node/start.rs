@@ -1,6 +1,7 @@
-//! The start of a node: identity and log, the cluster, the system group, membership, replicas, in this order.
-//! `Groups::start` comes before it. Guarantees: a cluster is begun only by the proposer of a promised proposal; the node
-//! says that it serves only once its replicas are open. Left to others: the steps themselves (`membership`, `replicas`).
+//! Starts a node: identity and log, discovery, the system group, membership, then the shard replicas.
+//!
+//! Only the proposer of a fully promised proposal forms a cluster. The node reports that it is serving only once its
+//! replicas are open.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -31,7 +32,7 @@ pub(super) async fn start(
     handler: &Arc<OnceLock<Arc<dyn CallHandler>>>,
 ) -> Result<(Parts, Running), StartError> {
     let progress = &config.beginning.progress;
-    progress.wait_for("it reads its log".to_owned());
+    progress.wait_for("reading the log".to_owned());
     let prepared = prepare(&config, ports).await?;
     let (told, states) = watch::channel(Arc::new(SystemState::default()));
     let router = parts::router(&config, &prepared, states);
@@ -56,7 +57,7 @@ pub(super) async fn start(
     };
     match serve(&config, ports, &parts, &mut running.tasks).await {
         Ok(()) => Ok((parts, running)),
-        // What is open now would refuse the next start in this process.
+        // Close everything, or another start in this process could not open the stores.
         Err(error) => {
             running.close(&parts.router).await;
             Err(error)
@@ -64,7 +65,7 @@ pub(super) async fn start(
     }
 }
 
-/// Opens the system group and takes part in the cluster.
+/// Opens the system group and enters the cluster.
 async fn serve(
     config: &Config,
     ports: &Ports,
@@ -84,7 +85,7 @@ async fn serve(
     take_part(config, parts, &entrance, tasks).await
 }
 
-/// Becomes a member, opens the replicas, and looks after them from then on.
+/// Becomes a member, opens the replicas, and starts the background tasks.
 async fn take_part(
     config: &Config,
     parts: &Parts,
@@ -122,7 +123,7 @@ async fn take_part(
     Ok(())
 }
 
-/// Finds out how this node comes to be a member.
+/// Determines how this node becomes a member.
 async fn enter(config: &Config, ports: &Ports, parts: &Parts) -> Result<Entrance, StartError> {
     let search = Bootstrap {
         endpoint: &parts.router.endpoint,
@@ -137,7 +138,7 @@ async fn enter(config: &Config, ports: &Ports, parts: &Parts) -> Result<Entrance
     Ok(join::enter(&search, parts.opener.holds(SYSTEM)).await?)
 }
 
-/// Makes the system group, where this node begins the cluster.
+/// Initialises the system group if this node forms the cluster.
 async fn begin(config: &Config, parts: &Parts, entrance: &Entrance) -> Result<(), StartError> {
     let (Entrance::Begin(proposal), Some(system)) = (entrance, parts.router.system()) else {
         return Ok(());
@@ -145,12 +146,12 @@ async fn begin(config: &Config, parts: &Parts, entrance: &Entrance) -> Result<()
     system.group.initialise(proposal.members.clone()).await?;
     let keeper = &parts.keeper;
     keeper.change(|identity| identity.cluster = Some(proposal.cluster))?;
-    // The others open the group when they hear that this node is a member.
+    // The other founding members open the group when they receive this report.
     parts.reporter.tell().await;
     if proposal.members.len() > 1 {
         system.group.elect_soon().await;
     }
-    // Go on as soon as this node leads; where another does, its controller makes the cluster.
+    // Continue as soon as there is a leader. If it is another node, its placement controller initialises the cluster.
     let end = Instant::now() + ALONE_PATIENCE;
     while system.group.leader().is_none() && Instant::now() < end {
         tokio::time::sleep(Duration::from_millis(1)).await;
@@ -161,5 +162,5 @@ async fn begin(config: &Config, parts: &Parts, entrance: &Entrance) -> Result<()
     Ok(())
 }
 
-/// How long the first election may take, before the controller does the rest.
+/// How long startup waits for the first election before leaving the rest to the placement controller.
 const ALONE_PATIENCE: Duration = Duration::from_millis(500);

@@ -1,5 +1,4 @@
-//! The tasks of a node that serves, and all that ends with it. The start comes before it, the stop after it. Guarantees:
-//! what a task held is let go when the stop returns. Left to others: the tasks of each replica (`replicas::open`).
+//! The background tasks of a running node, and its shutdown sequence.
 
 use std::sync::Arc;
 
@@ -19,7 +18,7 @@ use crate::replication::server::Server;
 use crate::routing::Router;
 use crate::rpc::Serving;
 
-/// What ends with the node, in this order.
+/// The resources of a running node, in drop order.
 pub(super) struct Running {
     pub(super) tasks: Tasks,
     pub(super) requests: Serving,
@@ -29,7 +28,7 @@ pub(super) struct Running {
 }
 
 impl Running {
-    /// Stops taking part, and makes everything durable.
+    /// Stops all tasks and groups, and flushes their state.
     pub(super) async fn close(self, router: &Router) {
         self.tasks.stop().await;
         self.requests.stop().await;
@@ -46,7 +45,7 @@ impl Running {
     }
 }
 
-/// They end when this is dropped.
+/// A set of tasks that are aborted on drop.
 #[derive(Default)]
 pub(super) struct Tasks(Vec<JoinHandle<()>>);
 
@@ -55,7 +54,7 @@ impl Tasks {
         self.0.push(tokio::spawn(task));
     }
 
-    /// What looks after a node that serves.
+    /// Spawns the monitors and reconcilers of a serving node.
     pub(super) fn watch(&mut self, parts: &Parts) {
         let report = &parts.reporter.soon;
         let router = || Arc::clone(&parts.router);
@@ -74,8 +73,7 @@ impl Tasks {
         self.spawn(health::removal::watch(router()));
     }
 
-    /// Ends them, and waits until what they held is let go: a store that is still held cannot be
-    /// opened by the next start.
+    /// Aborts the tasks and waits for them to end, because the next start cannot open a store that a task still holds.
     pub(super) async fn stop(mut self) {
         let tasks = std::mem::take(&mut self.0);
         for task in &tasks {

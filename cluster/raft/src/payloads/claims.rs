@@ -1,12 +1,10 @@
-//! Counts claims to payloads that an entry is about to name. Whoever proposes or takes such an entry claims
-//! before, and lets go when the log names it. Guarantees: what is claimed is not removed, however long
-//! the entry waits; what is let go counts as needed until then. Left to others: the files (`store`).
+//! Reference counts that protect a payload from garbage collection until the log contains its entry.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// How many claims there are to each payload that has any.
+/// The number of claims on each claimed payload.
 #[derive(Default)]
 pub(super) struct Claims(Mutex<BTreeMap<[u8; 32], u32>>);
 

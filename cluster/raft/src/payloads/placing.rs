@@ -1,7 +1,7 @@
-//! Brings payloads to other nodes and back. The proposer places a payload on a quorum before its entry;
-//! replication makes sure that a node has it before the entry is sent; the state machine obtains one
-//! that is missing here. Guarantees: a node that says it has a payload has flushed it; what comes from
-//! another node is checked against its hash. Left to others: what is needed for how long (`health::payloads`).
+//! Copies payloads between nodes: to a quorum before proposing, to a follower before replicating, and back if one is
+//! missing locally.
+//!
+//! A node confirms a payload only after flushing it. Received payloads are verified against their hash.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,25 +20,25 @@ use crate::ports::blocking;
 use crate::rpc::{self, Endpoint, Request, Response, pieces};
 use crate::types::{NodeId, Reference};
 
-/// How long one request about a payload may take, besides what its size allows.
+/// The base timeout of a payload request. Large requests get more time.
 const REQUEST_DEADLINE: Duration = Duration::from_millis(500);
-/// The first pause before a node is asked again, and the longest.
+/// The minimum and maximum backoff between attempts.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 
-/// The payloads of this node, and the way to those of others.
+/// Access to the payloads of this node and of others.
 pub struct Payloads {
-    /// What is here.
+    /// The local payloads.
     pub(crate) store: Arc<PayloadStore>,
-    /// Asks other nodes.
+    /// The connection to other nodes.
     pub(crate) endpoint: Arc<Endpoint>,
 }
 
 impl Payloads {
-    /// Keeps a payload here and on so many of `voters` that they are a quorum, and claims it here for its entry.
+    /// Stores a payload locally and on a quorum of `voters`, and returns a claim on it.
     ///
     /// # Errors
-    /// `Full`, `Overloaded`, `Unavailable`: then no entry may name it.
+    /// `Full` or `Unavailable`. No entry may refer to the payload then.
     pub(crate) async fn place(
         self: &Arc<Self>,
         voters: &BTreeSet<NodeId>,
@@ -47,13 +47,13 @@ impl Payloads {
     ) -> Result<Claim, ProposeError> {
         let end = Instant::now() + deadline + pieces::patience(payload.len());
         let late = || ProposeError::Unavailable {
-            reason: "a large payload did not reach a quorum in time".to_owned(),
+            reason: "timed out replicating a large payload to a quorum".to_owned(),
         };
         let store = &self.store;
         let placing = tokio::time::timeout_at(end, store.placing.acquire());
         let _placing = placing.await.map_err(|_| late())?;
         let reference = keep(store, payload.clone(), None).await?;
-        // From now on, since the entry may wait for long before the log names it.
+        // Claim it now, because the entry may be queued for a long time.
         let claim = store
             .claim(reference)
             .and_then(|claims| claims.into_iter().next());
@@ -62,7 +62,7 @@ impl Payloads {
         let needed = voters.len() / 2 + 1;
         let local = self.endpoint.local;
         let others = voters.iter().filter(|node| **node != local);
-        // Those that a quorum does not wait for get it all the same: their entry comes soon.
+        // Spawned tasks continue after a quorum is reached, because the other voters will soon need the payload too.
         let mut sending: FuturesUnordered<_> = others
             .map(|node| {
                 let sent = Arc::clone(self).push(*node, reference, payload.clone(), end);
@@ -80,7 +80,7 @@ impl Payloads {
         Ok(claim)
     }
 
-    /// Gives a payload to a node until it has it. False where it has not by `end`.
+    /// Sends a payload to a node, retrying until `end`. Returns whether the node has it.
     async fn push(
         self: Arc<Self>,
         node: NodeId,
@@ -93,7 +93,7 @@ impl Payloads {
             match self.give(node, reference, &payload).await {
                 Ok(()) => return true,
                 Err(error) => {
-                    tracing::debug!(node, payload = %reference, %error, "a payload is sent again");
+                    tracing::debug!(node, payload = %reference, %error, "failed to send a payload; retrying");
                 }
             }
             if Instant::now() + pause >= end {
@@ -104,7 +104,7 @@ impl Payloads {
         }
     }
 
-    /// Gives a payload to a node that may have it already.
+    /// Sends a payload to a node, unless the node already has it.
     async fn give(
         &self,
         node: NodeId,
@@ -129,7 +129,7 @@ impl Payloads {
             }
             Response::Failed(error) => Err(error),
             other => Err(ProposeError::Unavailable {
-                reason: format!("node {node:016x} answered {other:?}"),
+                reason: format!("unexpected response from node {node:016x}: {other:?}"),
             }),
         }
     }
@@ -138,11 +138,11 @@ impl Payloads {
         rpc::ask(&self.endpoint, node, &request, REQUEST_DEADLINE).await
     }
 
-    /// Makes sure that `node` has a payload, before an entry that names it is sent there. Where it is damaged here
-    /// it comes from one of `nodes` first.
+    /// Ensures that `node` has a payload before its entry is sent there. A damaged local copy is first fetched from
+    /// `nodes`.
     ///
     /// # Errors
-    /// `Unavailable` where it does not take it now, or nobody has it.
+    /// `Unavailable` if `node` does not accept the payload or no node has it.
     pub(crate) async fn ensure(
         &self,
         node: NodeId,
@@ -154,20 +154,20 @@ impl Payloads {
         }
         let payload = self.find(nodes, reference).await?;
         let payload = payload.ok_or_else(|| ProposeError::Unavailable {
-            reason: format!("E-payload-missing: no node gives the payload {reference}"),
+            reason: format!("E-payload-missing: no node has the payload {reference}"),
         })?;
         self.give(node, reference, &payload).await
     }
 
-    /// A node refused an entry: what it said of payloads may be so no more.
+    /// Clears the cache of payloads that `node` has, after it rejected an entry.
     pub(crate) fn doubt(&self, node: NodeId) {
         self.store.forget_elsewhere(node);
     }
 
-    /// A payload from this node, or else from one of `nodes`, again and again until one has it.
+    /// Returns a payload from this node or from one of `nodes`, retrying until it is found.
     ///
     /// # Errors
-    /// A text: no node gave it for very long, or this node's disk fails.
+    /// Fails after `PAYLOAD_MISSING_MS`, or if the local disk fails.
     pub(crate) async fn obtain(
         &self,
         nodes: &BTreeSet<NodeId>,
@@ -182,16 +182,16 @@ impl Payloads {
             }
             if Instant::now() >= end {
                 return Err(format!(
-                    "E-payload-missing: no node gives the payload {reference}"
+                    "E-payload-missing: no node has the payload {reference}"
                 ));
             }
-            tracing::warn!(payload = %reference, "an entry waits for its payload, which no node gives now");
+            tracing::warn!(payload = %reference, "an entry is waiting for a payload that no reachable node has");
             tokio::time::sleep(pause).await;
             pause = (2 * pause).min(PAUSE_MAX);
         }
     }
 
-    /// A payload from this node, or else from one of `nodes`, asked once; then it is kept here.
+    /// Returns the local payload, or asks each of `nodes` once and stores the result.
     async fn find(
         &self,
         nodes: &BTreeSet<NodeId>,
@@ -217,7 +217,7 @@ impl Payloads {
         Ok(None)
     }
 
-    /// Answers what another node asks about payloads.
+    /// Handles a payload request from another node.
     pub(crate) async fn answer(&self, request: Request) -> Result<Response, ProposeError> {
         match request {
             Request::HasPayload(reference) => Ok(Response::HasPayload(self.store.has(reference))),
@@ -230,14 +230,13 @@ impl Payloads {
                 Ok(Response::Payload(payload))
             }
             _ => Err(ProposeError::Unavailable {
-                reason: "this is no question about payloads".to_owned(),
+                reason: "not a payload request".to_owned(),
             }),
         }
     }
 }
 
-/// Keeps a payload; none where it has another name than it should. Hashing is work, and is done where it
-/// holds up nothing else.
+/// Hashes and stores a payload on a blocking thread. Returns `None` if it does not match `expected`.
 async fn keep(
     store: &Arc<PayloadStore>,
     payload: Bytes,
@@ -265,7 +264,7 @@ async fn read(
 
 fn stopped(error: &std::io::Error) -> PayloadError {
     PayloadError::Io {
-        action: "working with",
+        action: "processing",
         cause: error.to_string(),
     }
 }

@@ -1,7 +1,7 @@
-//! The files of payloads, each named by its hash. `placing` puts them in and takes them out, `health::payloads`
-//! removes them. Guarantees: what `put` returned for is flushed, file and name, and survives a crash;
-//! what is read has the hash that it is named by, or is removed and counts as missing; room that the
-//! disk has to keep free is not used. Left to others: which payloads are still needed. Calls block.
+//! Stores payloads in files named by their hash. All I/O blocks.
+//!
+//! A payload is durable when `put` returns. A file that fails its hash check is removed and treated as missing. The
+//! disk's reserve is never used.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,31 +18,31 @@ use crate::limits::{PAYLOADS_PLACING_MAX, PayloadLimits};
 use crate::ports::disk::{Disk, Fill};
 use crate::types::{NodeId, Reference};
 
-/// Before the hash in the name of a file that is whole.
+/// The name prefix of a complete file, followed by the hash.
 const WHOLE: &str = "payload-";
-/// Before the number in the name of a file that is being written.
+/// The name prefix of a file being written, followed by a counter.
 const BEGUN: &str = "begun-";
 
-/// Why a payload is not kept.
+/// An error from storing or reading a payload.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PayloadError {
-    /// There is too little room.
+    /// The disk has too little free space.
     #[error(
-        "E-disk-full: the disk of payloads has {free_bytes} bytes free and needs {needed_bytes}. \
-         Nothing was written; reads go on. Free some room"
+        "E-disk-full: the payload disk has {free_bytes} bytes free and needs {needed_bytes}. Nothing was written, \
+         and reads still work. Free some disk space"
     )]
     DiskFull {
-        /// What is free.
+        /// The free space.
         free_bytes: u64,
-        /// What would have to be.
+        /// The required free space.
         needed_bytes: u64,
     },
-    /// The disk refused something else.
+    /// Any other I/O error.
     #[error("E-payload-io: {action} a payload failed: {cause}")]
     Io {
-        /// What was attempted.
+        /// The operation that failed.
         action: &'static str,
-        /// What the medium reported.
+        /// The operating system's error.
         cause: String,
     },
 }
@@ -56,23 +56,23 @@ impl PayloadError {
     }
 }
 
-/// What a node keeps.
+/// The statistics of a node's external payloads.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct PayloadStatistics {
-    /// Files.
+    /// The number of files.
     pub count: u64,
-    /// Bytes in them.
+    /// Their total size.
     pub bytes: u64,
-    /// Files that were removed because nothing named them.
+    /// The number of files removed by garbage collection.
     pub removed: u64,
-    /// Payloads that were missing or damaged here and came from another node.
+    /// The number of missing or damaged payloads fetched from other nodes.
     pub fetched: u64,
 }
 
-/// A file that is there.
+/// The metadata of a stored payload.
 struct Held {
     length: u32,
-    /// Since when nothing is known to need it.
+    /// The last time that the payload was known to be needed.
     unneeded_since: Instant,
 }
 
@@ -84,11 +84,11 @@ pub struct PayloadStore {
     held: Mutex<BTreeMap<[u8; 32], Held>>,
     /// Changed only while `held` is locked.
     claims: Claims,
-    /// Payloads that are being placed at a time, so that memory has a bound.
+    /// Limits concurrent replications, to bound memory.
     pub(super) placing: Semaphore,
-    /// One transfer to a node at a time: the next may find that it is not needed any more.
+    /// Serializes the transfers to each node, so that a later one can skip a payload that was just sent.
     lanes: Mutex<BTreeMap<NodeId, Arc<tokio::sync::Mutex<()>>>>,
-    /// Which payloads other nodes said they have, and when.
+    /// The payloads that other nodes have confirmed, and when.
     elsewhere: Mutex<BTreeMap<([u8; 32], NodeId), Instant>>,
     begun: AtomicU64,
     removed: AtomicU64,
@@ -96,11 +96,10 @@ pub struct PayloadStore {
 }
 
 impl PayloadStore {
-    /// Finds what is in the folder. Files that were not finished are removed. So many bytes are left
-    /// free on the disk.
+    /// Opens the directory and removes incomplete files. The store leaves `free_bytes_min` free on the disk.
     ///
     /// # Errors
-    /// What the disk reports.
+    /// Fails on an I/O error.
     pub fn open(
         disk: Arc<dyn Disk>,
         free_bytes_min: u64,
@@ -135,10 +134,10 @@ impl PayloadStore {
         }))
     }
 
-    /// Keeps a payload, under the name that is its own. It is durable on return.
+    /// Stores a payload durably.
     ///
     /// # Errors
-    /// `DiskFull`, `Io`; then it may be kept or not.
+    /// `DiskFull` or `Io`. The payload may or may not be stored then.
     pub fn put(&self, reference: Reference, bytes: &[u8]) -> Result<(), PayloadError> {
         if self.has(reference) {
             return Ok(());
@@ -147,7 +146,7 @@ impl PayloadStore {
         let begun = format!("{BEGUN}{}", self.begun.fetch_add(1, Ordering::Relaxed));
         let written = self.write(&begun, bytes);
         if written.is_err() {
-            // It only takes room; the error that matters is the first.
+            // Best effort: the first error is the one to report.
             let _ = self.disk.remove(&begun);
         }
         written?;
@@ -173,7 +172,7 @@ impl PayloadStore {
             .map_err(PayloadError::io("writing"))
     }
 
-    /// Whether a payload is here. Asking keeps it for a while.
+    /// Returns whether a payload is stored, and restarts its grace period.
     pub fn has(&self, reference: Reference) -> bool {
         match self.lock().get_mut(&reference.hash) {
             Some(held) if held.length == reference.length => {
@@ -184,7 +183,7 @@ impl PayloadStore {
         }
     }
 
-    /// Keeps payloads that are here, as long as the claims to them. None where one is not here.
+    /// Claims the given payloads. Returns `None` if one of them is not stored.
     pub(crate) fn claim(
         self: &Arc<Self>,
         references: impl IntoIterator<Item = Reference>,
@@ -202,7 +201,7 @@ impl PayloadStore {
         references.into_iter().map(claim).collect()
     }
 
-    /// Ends a claim. The payload counts as needed until now.
+    /// Releases a claim and restarts the payload's grace period.
     fn let_go(&self, reference: Reference) {
         let mut held = self.lock();
         if let Some(one) = held.get_mut(&reference.hash) {
@@ -211,10 +210,10 @@ impl PayloadStore {
         self.claims.remove(reference.hash);
     }
 
-    /// A payload. One whose file is damaged is removed.
+    /// Reads a payload. A damaged file is removed and reported as missing.
     ///
     /// # Errors
-    /// `Io` where the disk cannot be read.
+    /// `Io` if the disk cannot be read.
     pub fn get(&self, reference: Reference) -> Result<Option<Bytes>, PayloadError> {
         if !self.has(reference) {
             return Ok(None);
@@ -231,7 +230,7 @@ impl PayloadStore {
             Err(error) if is_missing(&error) => {}
             Err(error) => return Err(PayloadError::io("reading")(error)),
         }
-        tracing::error!(payload = %reference, "a payload is damaged on this node's disk; another node is asked for it");
+        tracing::error!(payload = %reference, "a payload is damaged on this node's disk; fetching it from another node");
         self.lock().remove(&reference.hash);
         match self.disk.remove(&name) {
             Err(error) if !is_missing(&error) => Err(PayloadError::io("removing")(error)),
@@ -239,15 +238,15 @@ impl PayloadStore {
         }
     }
 
-    /// Removes what is not among `named`, and was not for a while, and has no claim.
+    /// Removes unclaimed payloads that are not in `referenced` and whose grace period has ended.
     ///
     /// # Errors
-    /// What the disk reports; the rest stays.
+    /// Stops at the first I/O error.
     pub fn sweep(&self, named: &BTreeSet<[u8; 32]>) -> io::Result<u64> {
         let grace = Duration::from_millis(self.limits.grace_ms);
         let mut removed = 0;
         for hash in self.unneeded(named, grace) {
-            // Held over the removal: nobody may learn that it is here meanwhile.
+            // Hold the lock during removal, so that no caller is told that the payload exists.
             let mut held = self.lock();
             let stays = |one: &Held| one.unneeded_since.elapsed() < grace;
             if held.get(&hash).is_none_or(stays) || self.claims.has(&hash) {
@@ -262,7 +261,7 @@ impl PayloadStore {
         Ok(removed)
     }
 
-    /// What may go. What is named is needed from now on.
+    /// Returns the payloads whose grace period has ended, and restarts it for the referenced ones.
     fn unneeded(&self, named: &BTreeSet<[u8; 32]>, grace: Duration) -> Vec<[u8; 32]> {
         let mut held = self.lock();
         let mut unneeded = Vec::new();
@@ -276,7 +275,7 @@ impl PayloadStore {
         unneeded
     }
 
-    /// Another node said that it has a payload.
+    /// Records that `node` confirmed a payload.
     pub(super) fn note_elsewhere(&self, node: NodeId, reference: Reference) {
         let now = Instant::now();
         let mut elsewhere = self.lock_elsewhere();
@@ -284,24 +283,24 @@ impl PayloadStore {
         elsewhere.insert((reference.hash, node), now);
     }
 
-    /// Whether another node said so a moment ago, and so has it still.
+    /// Returns whether `node` confirmed the payload so recently that it still has it.
     pub(super) fn is_elsewhere(&self, node: NodeId, reference: Reference) -> bool {
         let elsewhere = self.lock_elsewhere();
         let said = elsewhere.get(&(reference.hash, node));
         said.is_some_and(|at| self.is_recent(*at))
     }
 
-    /// What that node said counts no more: it takes an entry for one whose payload it does not have.
+    /// Discards all confirmations of `node`.
     pub(super) fn forget_elsewhere(&self, node: NodeId) {
         self.lock_elsewhere().retain(|(_, at), _| *at != node);
     }
 
-    /// Far shorter than a node keeps what nothing names.
+    /// A confirmation is trusted for a quarter of the grace period.
     fn is_recent(&self, at: Instant) -> bool {
         at.elapsed() < Duration::from_millis(self.limits.grace_ms / 4)
     }
 
-    /// The lane to a node.
+    /// Returns the lock that serializes transfers to `node`.
     pub(super) fn lane(&self, node: NodeId) -> Arc<tokio::sync::Mutex<()>> {
         let mut lanes = self.lanes.lock().unwrap_or_else(PoisonError::into_inner);
         Arc::clone(lanes.entry(node).or_default())
@@ -313,7 +312,7 @@ impl PayloadStore {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// What is kept.
+    /// Returns the store's statistics.
     #[must_use]
     pub fn statistics(&self) -> PayloadStatistics {
         let held = self.lock();
@@ -329,7 +328,7 @@ impl PayloadStore {
         let free = self
             .disk
             .free_bytes()
-            .map_err(PayloadError::io("measuring the room for"))?;
+            .map_err(PayloadError::io("measuring the free space for"))?;
         match free >= bytes.saturating_add(self.free_bytes_min) {
             true => Ok(()),
             false => Err(self.full(bytes)),
@@ -348,14 +347,14 @@ impl PayloadStore {
     }
 }
 
-/// A payload that is here and stays until this is dropped, and for a while after.
+/// Keeps a stored payload from being collected until it is dropped and the grace period has passed.
 pub(crate) struct Claim {
     store: Arc<PayloadStore>,
     reference: Reference,
 }
 
 impl Claim {
-    /// What is claimed.
+    /// Returns the claimed payload.
     pub(crate) fn reference(&self) -> Reference {
         self.reference
     }

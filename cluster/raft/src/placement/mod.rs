@@ -1,7 +1,8 @@
-//! The placement controller, on the leader of the system group: decides the next moves and keeps
-//! the system group's own members. The members' reports come before it, the shard map and then
-//! `moves` after it. Guarantees: a bounded number of moves at a time; a move that does not end is
-//! given up; the cluster is made once. Left to others: which move is best (`cluster::placement`).
+//! The placement controller, which runs on the system leader: it initialises the cluster, maintains the system group's
+//! membership, and starts shard moves.
+//!
+//! The number of concurrent moves is limited, and a stalled move is abandoned. `cluster::placement` chooses the moves,
+//! and `moves` executes them.
 
 pub(crate) mod moves;
 
@@ -22,20 +23,20 @@ use crate::routing::Router;
 use crate::status::Overview;
 use crate::types::{NodeInfo, ReplicaId, info_of};
 
-/// How a cluster is made.
+/// The parameters of a new cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Founding {
-    /// Its name on the bus.
+    /// The cluster's name on the bus.
     pub name: String,
-    /// Shards.
+    /// The number of shards.
     pub shard_count: u32,
-    /// Settings to begin with.
+    /// The initial settings.
     pub settings: SystemSettings,
-    /// Which versions of what scripts mean this program runs.
+    /// The semantics versions that this build supports.
     pub semantics: Semantics,
 }
 
-/// Places, for as long as this node runs; it acts only while it leads the system group.
+/// Runs the controller until the node stops. It acts only while this node leads the system group.
 pub(crate) async fn run(overview: Arc<Overview>, keeper: Arc<Keeper>, founding: Founding) {
     let mut states = overview.router.states.clone();
     let every = Duration::from_millis(overview.router.limits.placement_ms);
@@ -69,7 +70,7 @@ async fn step(
     overview.router.tell_removed(state).await;
     let health = health(overview, state);
     if let Err(error) = keep_members(&system.group, state, &health).await {
-        tracing::debug!(%error, "the system group's members are changed later");
+        tracing::debug!(%error, "failed to change the system group's membership; will retry");
     }
     let mut commands = given_up(overview, state, &health, began);
     let view = view(overview, state, health);
@@ -80,18 +81,18 @@ async fn step(
         return;
     }
     if let Err(error) = overview.router.propose_system(commands).await {
-        tracing::debug!(%error, "moves are decided later");
+        tracing::debug!(%error, "failed to propose placement changes; will retry");
     }
 }
 
-/// Puts the newest version of what scripts mean in force that every member runs.
+/// Returns the command that raises the semantics version to the newest that all members support.
 fn supported_by_all(state: &SystemState) -> Option<SystemCommand> {
     let latest = |member: &Member| member.semantics.latest;
     let to = state.members.values().map(latest).min()?;
     (to > state.semantics).then_some(SystemCommand::RaiseSemantics { to })
 }
 
-/// Makes the cluster from the proposal that its first members promised themselves to.
+/// Initialises the cluster from the proposal that its founding members promised.
 pub(crate) async fn found(router: &Router, keeper: &Keeper, founding: &Founding) {
     let Some(proposal) = keeper.get().promise else {
         return;
@@ -113,7 +114,7 @@ pub(crate) async fn found(router: &Router, keeper: &Keeper, founding: &Founding)
     };
     let command = SystemCommand::Initialise(first);
     if let Err(error) = router.propose_system(vec![command]).await {
-        tracing::debug!(%error, "the cluster is made later");
+        tracing::debug!(%error, "failed to initialise the cluster; will retry");
     }
 }
 
@@ -141,7 +142,7 @@ fn health(overview: &Overview, state: &SystemState) -> BTreeMap<NodeId, Health> 
         .collect()
 }
 
-/// Lets every member learn the system group, and 1, 3 or 5 of them vote.
+/// Adds every member to the system group, and keeps 1, 3 or 5 of them as voters.
 async fn keep_members(
     group: &Group,
     state: &SystemState,
@@ -176,9 +177,10 @@ async fn keep_members(
     group.remove(strangers).await
 }
 
-/// Lets a member learn the system group. In a later incarnation of it members come back under their old ids with
-/// empty logs, so the node that went on alone sends none of them the entries of before: there they might read that
-/// they vote alone. Whoever joins after them gets a log that begins where theirs did.
+/// Adds a member to the system group as a learner.
+///
+/// After a recovery, members return under their old ids with empty logs. The earlier entries are purged first, because
+/// a member that replayed them could conclude that it is the only voter.
 async fn add_member(group: &Group, member: ReplicaId, info: NodeInfo) -> Result<(), GroupError> {
     let (_, nodes) = group.members();
     if nodes.len() == 1 && group.is_reborn() && !group.forget_earlier_members().await? {
@@ -187,7 +189,7 @@ async fn add_member(group: &Group, member: ReplicaId, info: NodeInfo) -> Result<
     group.add_learner(member, info).await
 }
 
-/// Ends moves that have been under way for too long, or whose target has fallen silent.
+/// Returns commands that end the moves that have timed out or whose target is silent.
 fn given_up(
     overview: &Overview,
     state: &SystemState,
@@ -216,14 +218,14 @@ fn given_up(
         };
         let is_silent = to.is_some_and(|node| !is_there(node));
         if is_silent || now.duration_since(*since) > deadline {
-            tracing::warn!(move_ = %step, "a move is given up");
+            tracing::warn!(move_ = %step, "shard move abandoned");
             commands.push(SystemCommand::EndMove { step, done: false });
         }
     }
     commands
 }
 
-/// The nodes that should lead nothing.
+/// Returns the nodes whose clock is skewed, which should lead nothing.
 fn wrong_clocks(overview: &Overview) -> Vec<NodeId> {
     let local = overview.router.endpoint.local;
     let own = overview.time.is_wrong().then_some(local);
@@ -231,7 +233,7 @@ fn wrong_clocks(overview: &Overview) -> Vec<NodeId> {
     others.into_iter().chain(own).map(NodeId).collect()
 }
 
-/// What is there, as this node knows it.
+/// Builds the placement algorithm's view of the cluster.
 fn view(overview: &Overview, state: &SystemState, nodes: BTreeMap<NodeId, Health>) -> View {
     let shards = state.shards.iter().map(|(shard, assignment)| ShardView {
         shard: *shard,
@@ -253,7 +255,7 @@ fn view(overview: &Overview, state: &SystemState, nodes: BTreeMap<NodeId, Health
     }
 }
 
-/// The places that would make replicas and leads even by number and by load.
+/// Computes placements that balance replicas and leaders by count and by load.
 pub(crate) fn even_by_load(overview: &Overview) -> Vec<(ShardId, Place)> {
     let state = Arc::clone(&overview.router.states.borrow());
     let view = view(overview, &state, health(overview, &state));
@@ -262,7 +264,7 @@ pub(crate) fn even_by_load(overview: &Overview) -> Vec<(ShardId, Place)> {
     placement::even_by_load(&view, &loads.collect())
 }
 
-/// Forgets what a rebalance asked for and has now.
+/// Returns a command that clears the rebalance placements that have been reached.
 fn reached(view: &View) -> Option<SystemCommand> {
     let is_reached = |shard: &&ShardView| {
         let place = shard.place.as_ref();

@@ -1,8 +1,7 @@
-//! Carries out the moves of the shards that this node leads: a replica more, a replica less, the
-//! lead to another node. The system state comes before it, the groups' members after it.
-//! Guarantees: a new replica votes only after it has caught up, and under an id that no log names yet; no
-//! group gets other members by what this node knew of the map long ago; the end of a move is recorded after it
-//! is committed in the shard's own group. Left to others: which moves (`placement`).
+//! Executes the moves of the shards that this node leads: adding a replica, removing one, or transferring leadership.
+//!
+//! A new replica gets a fresh id and votes only after it has caught up. Membership is never changed based on a stale
+//! shard map. The end of a move is recorded after the shard's group has committed it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,7 +20,7 @@ use crate::leadership::transfer::{self, Clocks};
 use crate::routing::Router;
 use crate::types::{NodeId, NodeInfo, ReplicaId, info_of};
 
-/// Carries out moves whenever the system state shows one of a shard that is led here.
+/// Executes the moves that the system state lists for shards led by this node.
 pub(crate) async fn run(router: Arc<Router>) {
     let mut states = router.states.clone();
     let mut told = Told::default();
@@ -57,28 +56,28 @@ pub(crate) async fn run(router: Arc<Router>) {
 const SOON: Duration = Duration::from_millis(20);
 const LATER: Duration = Duration::from_secs(2);
 
-/// How long a node that takes a lead over has for it, before it is asked again.
+/// The timeout of one leadership transfer.
 const TRANSFER_PATIENCE: Duration = Duration::from_millis(1_500);
 
-/// Why leads were not handed over, by shard: the controller asks again until another leads or the node is given up,
-/// and one line is enough for that.
+/// The last logged transfer failure of each shard. The controller retries a transfer repeatedly, and each cause is
+/// logged only once.
 #[derive(Default)]
 struct Told(BTreeMap<ShardId, (Move, String)>);
 
 impl Told {
-    /// Whether this was not said yet.
+    /// Records a failure and returns whether it differs from the shard's previous one.
     fn is_news(&mut self, step: Move, error: &str) -> bool {
         let now = (step, error.to_owned());
         self.0.insert(step.shard(), now.clone()) != Some(now)
     }
 
-    /// What is said next of that shard is news.
+    /// Clears the shard's last failure.
     fn forget(&mut self, step: Move) {
         self.0.remove(&step.shard());
     }
 }
 
-/// What this node knows of a shard.
+/// A shard's assignment in this node's copy of the system state.
 #[derive(Clone, Copy)]
 struct Known<'a> {
     state: &'a SystemState,
@@ -87,7 +86,7 @@ struct Known<'a> {
 }
 
 impl Known<'_> {
-    /// The replica that a node holds, or is given.
+    /// Returns the id of the replica that `node` has or is being given.
     fn replica(self, node: NodeId) -> ReplicaId {
         let number = self
             .state
@@ -95,7 +94,7 @@ impl Known<'_> {
         ReplicaId::new(node, number)
     }
 
-    /// The replicas that the shard has, with that which is being added.
+    /// Returns the shard's assigned replicas, including one that is being added.
     fn replicas(self) -> BTreeSet<ReplicaId> {
         let added = match self.assignment.step {
             Some(Move::AddReplica { node, .. }) => Some(node),
@@ -106,14 +105,14 @@ impl Known<'_> {
     }
 }
 
-/// Whether the system group wants for a shard what this node knows. A leader may be far behind there: what it takes for
-/// the next step was perhaps done long ago, and would undo what came after it.
+/// Returns whether the local assignment is still current. A shard leader's system state may lag, and repeating an old
+/// step would undo later ones.
 async fn is_wanted(router: &Router, known: Known<'_>) -> bool {
     let deadline = Duration::from_millis(router.limits.request_ms);
     let version = match router.system_version(deadline).await {
         Ok(version) => version,
         Err(error) => {
-            tracing::debug!(shard = %known.shard, %error, "a shard is moved later");
+            tracing::debug!(shard = %known.shard, %error, "failed to confirm the shard map; will retry the move");
             return false;
         }
     };
@@ -158,18 +157,18 @@ async fn carry_out(
         }
         Ok(false) => {}
         Err(error) if matches!(step, Move::TransferLead { .. }) => {
-            // The controller looks again at who is there.
+            // Ending the move lets the controller choose again.
             match told.is_news(step, &error.to_string()) {
-                true => tracing::info!(move_ = %step, %error, "a lead is not handed over"),
-                false => tracing::debug!(move_ = %step, %error, "a lead is still not handed over"),
+                true => tracing::info!(move_ = %step, %error, "leadership transfer failed"),
+                false => tracing::debug!(move_ = %step, %error, "leadership transfer failed again"),
             }
             record(router, step, false).await;
         }
-        Err(error) => tracing::debug!(move_ = %step, %error, "a move goes on later"),
+        Err(error) => tracing::debug!(move_ = %step, %error, "shard move failed; will retry"),
     }
 }
 
-/// Lets `replica` learn, and makes it a voter when it has caught up. True when it is one.
+/// Adds `replica` as a learner and promotes it once it has caught up. Returns whether it is a voter.
 async fn add(
     router: &Router,
     group: &Group,
@@ -184,7 +183,7 @@ async fn add(
         return Ok(false);
     }
     if !replicas.is_subset(&known.replicas()) {
-        // An earlier move to that node was given up, and left a replica of which the node knows no more.
+        // An abandoned move left a replica that its node no longer has.
         drop_others(group, known).await?;
     }
     let (_, replicas) = group.replicas();
@@ -209,18 +208,18 @@ async fn add(
     Ok(true)
 }
 
-/// Takes out what a move that was given up has left behind.
+/// Removes the replicas that an abandoned move left behind.
 async fn clean_up(router: &Router, group: &Group, known: Known<'_>) {
     let (_, replicas) = group.replicas();
     if replicas.is_subset(&known.replicas()) || !is_wanted(router, known).await {
         return;
     }
     if let Err(error) = drop_others(group, known).await {
-        tracing::debug!(group = %group.id(), %error, "a group is cleaned up later");
+        tracing::debug!(group = %group.id(), %error, "failed to remove leftover replicas; will retry");
     }
 }
 
-/// Leaves a group the replicas that the shard map names, unless none of them votes.
+/// Removes the replicas that are not in the shard map, unless no voter would remain.
 async fn drop_others(group: &Group, known: Known<'_>) -> Result<(), GroupError> {
     let (voters, replicas) = group.replicas();
     let named = known.replicas();
@@ -243,11 +242,11 @@ async fn remove(
         return Ok(false);
     }
     if node == router.endpoint.local && voters.len() > 1 {
-        // A leader that takes itself out leads until it hears that this is committed, beside one that may be there
-        // already. The next leader does it.
+        // A leader that removes itself keeps leading until it learns of the commit, possibly alongside a new leader.
+        // Let the next leader remove it instead.
         let kept = transfer::one(router, group.clone(), Clocks::Preferred).await;
         if let Some((_, to, error)) = kept {
-            tracing::debug!(group = %group.id(), to, %error, "leadership is handed over later");
+            tracing::debug!(group = %group.id(), to, %error, "leadership transfer failed; will retry");
         }
         return Ok(false);
     }
@@ -267,7 +266,7 @@ async fn record(router: &Router, step: Move, done: bool) {
     let deadline = Duration::from_millis(router.limits.request_ms);
     let command = SystemCommand::EndMove { step, done };
     if let Err(error) = router.submit_system(vec![command], deadline).await {
-        tracing::debug!(move_ = %step, %error, "the end of a move is recorded later");
+        tracing::debug!(move_ = %step, %error, "failed to record the end of a shard move; will retry");
     }
 }
 

@@ -1,16 +1,16 @@
-//! Where work runs that may wait for a disk. The start and stop of a node's log and the sender of
-//! snapshots come before it; nothing comes after it. Guarantees: on a runtime of many threads the
-//! work holds up none of them; a runtime of one thread, as a simulation has it, runs it in place,
-//! so that no other thread decides on an order. Left to others: what the work does.
+//! Runs work that may block on a disk.
+//!
+//! A multi-threaded runtime runs it on the blocking pool. A current-thread runtime runs it inline, which keeps the
+//! simulation deterministic.
 
 use std::io;
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-/// Runs `work` and waits for what it gives.
+/// Runs `work` and returns its result.
 ///
 /// # Errors
-/// Where it panicked, or the runtime is being shut down.
+/// Fails if `work` panics or the runtime is shutting down.
 pub(crate) async fn run<T, F>(work: F) -> io::Result<T>
 where
     T: Send + 'static,
@@ -21,7 +21,7 @@ where
     }
     #[expect(
         clippy::disallowed_methods,
-        reason = "the one place that decides whether a thread may"
+        reason = "the only place that may start a blocking thread"
     )]
     let done = tokio::task::spawn_blocking(work).await;
     done.map_err(io::Error::other)

@@ -1,29 +1,29 @@
-//! The ports to clocks and chance, and those of the machine. Guarantees: nothing in this crate reads a clock or draws
-//! chance that enters a log except through these. Left to others: what a wrong clock means (`clock`).
+//! The ports for clocks and randomness, with their system implementations. Every time or random value that enters a log
+//! comes from these.
 
 use std::sync::OnceLock;
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 /// The clocks of a machine.
 pub trait Clock: Send + Sync + 'static {
-    /// The wall clock: nanoseconds since 1970. People and programs set it, so it may go back.
+    /// Returns the wall clock in Unix nanoseconds. It can be adjusted, so it may go backwards.
     fn unix_nanos(&self) -> u64;
 
-    /// Nanoseconds since some moment of this process. Never goes back.
+    /// Returns nanoseconds since an arbitrary point in this process. Never goes backwards.
     fn monotonic_nanos(&self) -> u64;
 
-    /// Milliseconds since 1970.
+    /// Returns the wall clock in Unix milliseconds.
     fn unix_ms(&self) -> u64 {
         self.unix_nanos() / 1_000_000
     }
 }
 
-/// Chance.
+/// A source of randomness.
 pub trait Entropy: Send + Sync + 'static {
-    /// Fills `bytes` with what nobody can predict.
+    /// Fills `bytes` with unpredictable values.
     fn fill(&self, bytes: &mut [u8]);
 
-    /// A number.
+    /// Returns a random number.
     fn number(&self) -> u64 {
         let mut bytes = [0; 8];
         self.fill(&mut bytes);
@@ -31,14 +31,13 @@ pub trait Entropy: Send + Sync + 'static {
     }
 }
 
-/// The clock of the machine.
+/// The system's clocks.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct SystemClock;
 
 impl Clock for SystemClock {
     fn unix_nanos(&self) -> u64 {
         let since = SystemTime::now().duration_since(UNIX_EPOCH);
-        // A clock before 1970 is as good as none.
         since.map_or(0, |time| time.as_nanos() as u64)
     }
 
@@ -48,7 +47,7 @@ impl Clock for SystemClock {
     }
 }
 
-/// Chance from the kernel.
+/// Randomness from the operating system.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct SystemEntropy;
 

@@ -1,7 +1,7 @@
-//! The port to HTTP servers outside. The driver's service `Http` comes before it, a client that `node`
-//! gives after it. Guarantees asked of a client: it ends within the deadline, reads no more than it
-//! may, and speaks only to hosts that this node allows, also when it is redirected. Left to others:
-//! what a worker's request looks like (`leadership::services`), trying again (workers).
+//! The port through which the `Http` service reaches external servers.
+//!
+//! An implementation must respect the deadline and the size limit, and contact only allowed hosts, including after
+//! redirects.
 
 pub mod charset;
 
@@ -11,57 +11,57 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use transport::Namespace;
 
-/// The code of a request that has not the shape of its service.
+/// The error code for a malformed request to a built-in service.
 pub(crate) const BAD_REQUEST: &str = "E-service-request";
 
 /// One request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HttpRequest {
-    /// The namespace of the worker that asks.
+    /// The namespace of the calling worker.
     pub namespace: Namespace,
     /// `GET`, `POST`, …
     pub method: String,
     /// Absolute, `http` or `https`.
     pub url: String,
-    /// Names in small letters, and values.
+    /// The headers, with lower-case names.
     pub headers: Vec<(String, String)>,
-    /// Headers whose text is a secret of the node.
+    /// The headers whose values are secrets of the node.
     pub secrets: Vec<SecretHeader>,
-    /// What is sent; empty for nothing.
+    /// The body, which may be empty.
     pub body: Bytes,
-    /// For everything: connecting, sending, redirects, reading.
+    /// The total timeout for connecting, sending, redirects and reading.
     pub deadline: Duration,
-    /// Bytes of a response's body; more is an error.
+    /// The maximum size of the response body.
     pub response_bytes_max: usize,
-    /// Redirects that are followed; more is an error.
+    /// The maximum number of redirects.
     pub redirects_max: u32,
 }
 
-/// A header whose text stands in a file of the node, so that no state and no log holds it.
+/// A header whose value is read from a file on the node, so that it never enters the state or the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SecretHeader {
-    /// The header, in small letters.
+    /// The lower-case header name.
     pub name: String,
-    /// What stands before the secret, such as `Bearer `.
+    /// The text before the secret, such as `Bearer `.
     pub prefix: String,
     /// The name of the secret.
     pub secret: String,
 }
 
-/// What the server said.
+/// An HTTP response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HttpResponse {
     /// The status.
     pub status: u16,
-    /// Where the response came from, after redirects.
+    /// The final URL, after redirects.
     pub url: String,
-    /// Names in small letters, and values; what came twice is joined with a comma.
+    /// The headers, with lower-case names. Repeated headers are joined with commas.
     pub headers: Vec<(String, String)>,
-    /// The body, whole.
+    /// The complete body.
     pub body: Bytes,
 }
 
-/// What `Retry-After` says, in milliseconds from `now_ms`: seconds, or a date as HTTP writes it.
+/// Parses a `Retry-After` value (seconds or an HTTP date) into milliseconds from `now_ms`.
 pub(crate) fn retry_after_ms(text: &str, now_ms: u64) -> Option<u64> {
     let text = text.trim();
     if let Ok(seconds) = text.parse::<u64>() {
@@ -72,10 +72,10 @@ pub(crate) fn retry_after_ms(text: &str, now_ms: u64) -> Option<u64> {
     Some(at_ms.saturating_sub(now_ms))
 }
 
-/// Why there is no response.
+/// An error from an HTTP request.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum HttpError {
-    /// The request cannot be one.
+    /// The request is invalid.
     #[error("{0}")]
     Request(String),
     /// The settings of this node do not allow the host.
@@ -83,30 +83,33 @@ pub enum HttpError {
         "this node does not allow requests to {host}; allow it on every node with `http_allow = [\"{host}\"]` in the configuration file, `--http-allow {host}` or TROUPE_HTTP_ALLOW={host}"
     )]
     NotAllowed {
-        /// The host, with its port where that is not the usual one.
+        /// The host, with its port unless that is the default.
         host: String,
     },
     /// The rules of the namespace do not allow the host.
     #[error(
-        "workers of the namespace `{namespace}` may not make requests to {host}; an administrator allows it with `http = [\"{host}\"]` in [namespace.{namespace}] of access.toml"
+        "workers of the namespace `{namespace}` may not make requests to {host}; an administrator can allow it \
+         with `http = [\"{host}\"]` in [namespace.{namespace}] of access.toml"
     )]
     NotAllowedHere {
         /// The namespace.
         namespace: String,
-        /// The host, with its port where that is not the usual one.
+        /// The host, with its port unless that is the default.
         host: String,
     },
-    /// The host's name leads to an address that the rules of the namespace do not allow.
+    /// The host resolves to an address that the namespace's rules do not allow.
     #[error(
-        "{host} leads to a private address: name the host in `http` of its namespace in access.toml, or the address itself where clouds tell machines their secrets"
+        "{host} resolves to a private address; list the host in `http` of its namespace in access.toml, or, for a \
+         cloud metadata service, list the address itself"
     )]
     PrivateAddress {
         /// The host.
         host: String,
     },
-    /// No secret of that name is here for this namespace.
+    /// The namespace has no secret with that name.
     #[error(
-        "the namespace `{namespace}` has no secret `{secret}`: it needs a file of that name in the node's folder of secrets, and a host in `secrets` of [namespace.{namespace}]"
+        "the namespace `{namespace}` has no secret `{secret}`; add a file with that name to the node's secrets \
+         directory, and a host to `secrets` in [namespace.{namespace}]"
     )]
     SecretUnknown {
         /// The namespace.
@@ -114,38 +117,38 @@ pub enum HttpError {
         /// The name.
         secret: String,
     },
-    /// A secret goes to its own hosts only, and encrypted.
-    #[error("the secret `{secret}` does not go to {host}: {why}")]
+    /// A secret may be sent only to its own hosts, and only encrypted.
+    #[error("the secret `{secret}` may not be sent to {host}: {why}")]
     SecretHost {
         /// The name.
         secret: String,
-        /// Where it was to go.
+        /// The requested host.
         host: String,
-        /// Why not.
+        /// The reason.
         why: &'static str,
     },
-    /// No connection: the server has heard nothing.
+    /// The connection could not be established, so the server received nothing.
     #[error("{0}")]
     Unreachable(String),
-    /// The connection broke; whether the server did something is not known.
+    /// The connection broke. The server may have processed the request.
     #[error("{0}")]
     Connection(String),
-    /// The deadline is over; whether the server did something is not known.
+    /// The request timed out. The server may have processed it.
     #[error("no response within {} ms", .0.as_millis())]
     Deadline(Duration),
     /// The response's body is too large.
-    #[error("the response has more than {max} bytes")]
+    #[error("the response exceeds {max} bytes")]
     TooLarge {
-        /// What is allowed.
+        /// The limit.
         max: usize,
     },
-    /// The server redirects in a way that is not followed.
+    /// A redirect cannot be followed.
     #[error("{0}")]
     Redirect(String),
 }
 
 impl HttpError {
-    /// The stable code, with a page under `docs/errors`.
+    /// Returns the stable error code, which has a page under `docs/errors`.
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self {
@@ -162,25 +165,25 @@ impl HttpError {
         }
     }
 
-    /// Whether the same request may succeed later.
+    /// Returns whether a retry may succeed.
     #[must_use]
     pub const fn is_passing(&self) -> bool {
         matches!(self, Self::Unreachable(_)) || self.leaves_unknown()
     }
 
-    /// Whether the server may have taken the request.
+    /// Returns whether the server may have processed the request.
     #[must_use]
     pub const fn leaves_unknown(&self) -> bool {
         matches!(self, Self::Connection(_) | Self::Deadline(_))
     }
 }
 
-/// Makes requests.
+/// A client for external HTTP servers.
 pub trait HttpClient: Send + Sync + 'static {
-    /// Where servers outside reach the cluster: a scheme, a host and a port.
+    /// Returns the scheme, host and port at which external servers reach the cluster.
     fn public_url(&self) -> &str;
 
-    /// Makes one request. Dropping the future gives the request up.
+    /// Sends one request. Dropping the future cancels it.
     fn send(&self, request: HttpRequest) -> BoxFuture<'_, Result<HttpResponse, HttpError>>;
 }
 

@@ -1,5 +1,4 @@
-//! What a node is given from outside: clocks, chance, disks, HTTP, and where work runs that may wait. `node` puts them
-//! together with the ports that other crates define. Left to others: what stands behind a port.
+//! The ports that this crate defines: clocks, randomness, disks, HTTP, bus permissions and blocking work.
 
 pub(crate) mod blocking;
 mod clock;

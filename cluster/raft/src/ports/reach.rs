@@ -1,15 +1,14 @@
-//! The port to the rules of what workers of a namespace reach on the bus. The service `Bus` asks it, the node's settings
-//! answer. Left to others: hosts (`HttpClient`).
+//! The port through which the `Bus` service checks the subjects on which a namespace may publish.
 
 use transport::{Namespace, Subject};
 
-/// Says what workers may reach.
+/// The permissions of workers on the bus.
 pub trait Reach: Send + Sync + 'static {
-    /// Whether workers of a namespace may publish on a subject.
+    /// Returns whether workers of `namespace` may publish on `subject`.
     fn publishes(&self, namespace: &Namespace, subject: &Subject) -> bool;
 }
 
-/// Lets workers reach everything.
+/// Allows every subject.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Everything;
 

@@ -1,7 +1,6 @@
-//! Who this node is: its id, its incarnation, its cluster, its promise. The first thing that is read when a
-//! node starts; bootstrap writes it. Guarantees: what `save` returned for survives a crash; a file
-//! is replaced whole or not at all; an id is never used with another log than it was made with.
-//! Left to others: the protocol of joining (`membership`).
+//! The node's durable identity: its id, incarnation, cluster and bootstrap promise.
+//!
+//! The file is replaced atomically and is durable when `save` returns. An id is only ever used with one log.
 
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -20,40 +19,41 @@ const VERSION: u8 = 1;
 /// Ids stay below 2^48, so that every JSON reader keeps them exact.
 const NODE_ID_MASK: u64 = (1 << 48) - 1;
 
-/// Why the identity cannot be used.
+/// An error from reading or writing the identity.
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
     /// The disk failed.
-    #[error("E-identity-io: the node's identity cannot be read or written: {0}")]
+    #[error("E-identity-io: cannot read or write the node's identity: {0}")]
     Io(#[from] io::Error),
     /// The file is damaged or from another version.
     #[error(
-        "E-identity-corrupt: the file `identity` of the data folder is damaged: {0}; restore it, or start with an empty data folder to join as a new node"
+        "E-identity-corrupt: the file `identity` in the data directory is damaged: {0}; restore it, or start with \
+         an empty data directory to join as a new node"
     )]
     Corrupt(String),
 }
 
-/// What a node durably knows of itself.
+/// The durable identity of a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
-    /// Made once; never used with another log.
+    /// The node's id, generated once and tied to one log.
     pub node: NodeId,
-    /// Raised at every start.
+    /// A counter that is incremented at every start.
     pub incarnation: u32,
     /// The cluster that it is a member of.
     pub cluster: Option<ClusterId>,
-    /// The proposal that it promised itself to.
+    /// The bootstrap proposal that it has promised itself to.
     pub promise: Option<Proposal>,
-    /// Proposals that it has made.
+    /// The number of bootstrap proposals that it has made.
     pub rounds: u64,
-    /// Whether its log held something: a log that is empty afterwards was lost.
+    /// Whether the log has been created, so that an empty log directory means data loss.
     pub log_used: bool,
-    /// Its log was lost under an earlier id: it joins what is there and never begins a cluster.
+    /// Whether the node may only join a cluster and never form one, because it lost its log or its cluster dissolved.
     pub only_joins: bool,
 }
 
 impl Identity {
-    /// A node that nobody has seen yet.
+    /// Creates the identity of a new node.
     #[must_use]
     pub fn fresh(entropy: &dyn Entropy) -> Self {
         Self {
@@ -72,12 +72,12 @@ impl Identity {
         (self.cluster, self.promise, self.only_joins) = (None, None, true);
     }
 
-    /// Whether the node belongs to no cluster and may found none, so that nothing in its data folder matters.
+    /// Returns whether the node belongs to no cluster and may not form one, so that its data can be discarded.
     pub(crate) fn is_unattached(&self) -> bool {
         self.only_joins && self.cluster.is_none() && self.promise.is_none()
     }
 
-    /// This incarnation of the node.
+    /// Returns the node's incarnation.
     #[must_use]
     pub fn incarnation(&self) -> Incarnation {
         Incarnation(self.incarnation)
@@ -91,16 +91,16 @@ pub struct IdentityFile {
 }
 
 impl IdentityFile {
-    /// The file in that folder.
+    /// Creates a handle to the identity file on `disk`.
     #[must_use]
     pub fn new(disk: Arc<dyn Disk>) -> Self {
         Self { disk }
     }
 
-    /// Reads it; none where there is none yet.
+    /// Reads the identity, or returns `None` if there is no file.
     ///
     /// # Errors
-    /// As in `IdentityError`.
+    /// See [`IdentityError`].
     pub fn load(&self) -> Result<Option<Identity>, IdentityError> {
         let file = match self.disk.open(FILE) {
             Ok(file) => file,
@@ -112,10 +112,10 @@ impl IdentityFile {
         decode(&bytes).map(Some)
     }
 
-    /// Replaces it.
+    /// Replaces the identity atomically.
     ///
     /// # Errors
-    /// What the disk reports. Then the old one is there.
+    /// Any I/O error.
     pub fn save(&self, identity: &Identity) -> Result<(), IdentityError> {
         let bytes = encode(identity);
         match self.disk.remove(NEXT_FILE) {
@@ -133,14 +133,14 @@ impl IdentityFile {
     }
 }
 
-/// The identity of this node, and who may change it: one change at a time, each durable.
+/// The node's identity. Changes are serialized and durable.
 pub struct Keeper {
     file: IdentityFile,
     identity: Mutex<Identity>,
 }
 
 impl Keeper {
-    /// Keeps `identity` in that file.
+    /// Creates a store for `identity`, backed by `file`.
     #[must_use]
     pub fn new(file: IdentityFile, identity: Identity) -> Arc<Self> {
         Arc::new(Self {
@@ -153,28 +153,28 @@ impl Keeper {
         self.identity.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The identity now.
+    /// Returns a copy of the identity.
     #[must_use]
     pub fn get(&self) -> Identity {
         self.lock().clone()
     }
 
-    /// The cluster that this node is in; none before it is in one.
+    /// Returns the node's cluster, if it has one.
     #[must_use]
     pub fn cluster(&self) -> Option<ClusterId> {
         self.lock().cluster
     }
 
-    /// Which incarnation of the node this is.
+    /// Returns the node's incarnation.
     #[must_use]
     pub fn incarnation(&self) -> Incarnation {
         self.lock().incarnation()
     }
 
-    /// Changes it, durably. Nothing changes where it cannot be saved.
+    /// Changes the identity durably. If saving fails, the identity in memory is unchanged.
     ///
     /// # Errors
-    /// What the disk reports.
+    /// Any I/O error.
     pub fn change<T>(&self, change: impl FnOnce(&mut Identity) -> T) -> Result<T, IdentityError> {
         let mut identity = self.lock();
         let mut next = identity.clone();
@@ -187,7 +187,7 @@ impl Keeper {
     }
 }
 
-/// Version, checksum, record.
+/// Encodes the file: version, checksum, record.
 fn encode(identity: &Identity) -> Vec<u8> {
     let record = postcard::to_stdvec(identity).expect("postcard encodes an identity");
     let mut bytes = vec![VERSION];
@@ -201,12 +201,12 @@ fn decode(bytes: &[u8]) -> Result<Identity, IdentityError> {
     let (&version, rest) = bytes.split_first().ok_or_else(|| corrupt("it is empty"))?;
     if version != VERSION {
         return Err(IdentityError::Corrupt(format!(
-            "its version is {version}, this program reads {VERSION}"
+            "it has format version {version}, but this build reads version {VERSION}"
         )));
     }
     let (checksum, record) = rest
         .split_first_chunk::<4>()
-        .ok_or_else(|| corrupt("it is cut short"))?;
+        .ok_or_else(|| corrupt("it is truncated"))?;
     if u32::from_le_bytes(*checksum) != crc32fast::hash(record) {
         return Err(corrupt("its checksum does not match"));
     }

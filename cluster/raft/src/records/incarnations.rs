@@ -1,8 +1,7 @@
-//! Which incarnation of each group this node's log and state are of, and which of the node's replicas of that group
-//! they are. The supervisor asks before it opens a replica, the start of a node before it opens the system
-//! group; both are noted when the replica was made fit for it. Guarantees: what was noted survives a crash; a
-//! group of which nothing was noted is in its first incarnation, and has its first replica here. Left to others:
-//! making replicas fit (`replicas`, `replicas::system_recovery`).
+//! The file `identity/lives`, which records the incarnation and replica number that each group's local data belongs to.
+//!
+//! Values are recorded durably after the replica's data has been prepared for them. An unlisted group is in incarnation
+//! 1 and has replica number 0.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -15,25 +14,27 @@ use crate::ports::disk::{Disk, Fill};
 
 const FILE: &str = "lives";
 const NEXT_FILE: &str = "lives.next";
-/// Incarnations alone: what programs from before numbers of replicas read, as long as no number was noted.
+/// The format with only incarnations. It is written until a replica number is recorded, so that older releases can read
+/// it.
 const LIVES: u8 = 1;
-/// Incarnations and numbers.
+/// The format with incarnations and replica numbers.
 const NUMBERED: u8 = 2;
 
-/// Why lives cannot be read or noted.
+/// An error from reading or writing the incarnation file.
 #[derive(Debug, thiserror::Error)]
 pub enum IncarnationsError {
     /// The disk failed.
-    #[error("E-lives-io: the lives of this node's groups cannot be read or written: {0}")]
+    #[error("E-lives-io: cannot read or write the incarnation file `identity/lives`: {0}")]
     Io(#[from] io::Error),
     /// The file is damaged or from another version.
     #[error(
-        "E-lives-corrupt: the file `lives` of the data folder is damaged: {0}; restore it, or start with an empty data folder to join as a new node"
+        "E-lives-corrupt: the incarnation file `identity/lives` is damaged: {0}; restore it, or start with an \
+         empty data directory to join as a new node"
     )]
     Corrupt(String),
 }
 
-/// What is noted, by group.
+/// The content of the file, by group.
 #[derive(Clone, Default)]
 struct Known {
     lives: BTreeMap<u32, u32>,
@@ -47,10 +48,10 @@ pub struct Incarnations {
 }
 
 impl Incarnations {
-    /// Reads what was noted before.
+    /// Reads the incarnation file.
     ///
     /// # Errors
-    /// As in `IncarnationsError`: a node that does not know its incarnations must not take part.
+    /// See [`IncarnationsError`]. The node must not start then.
     pub fn open(disk: Arc<dyn Disk>) -> Result<Self, IncarnationsError> {
         let known = match disk.open(FILE) {
             Ok(file) => {
@@ -67,7 +68,7 @@ impl Incarnations {
         })
     }
 
-    /// Forgets everything that was noted, for a node that starts again without data.
+    /// Removes the file, for a node that restarts without data.
     pub(crate) fn clear(disk: &dyn Disk) -> io::Result<()> {
         super::file::remove(disk, FILE)
     }
@@ -76,30 +77,30 @@ impl Incarnations {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The incarnation of a group.
+    /// Returns the incarnation of a group.
     #[must_use]
     pub fn of(&self, group: GroupId) -> Incarnation {
         Incarnation(self.known().lives.get(&group.0).copied().unwrap_or(1))
     }
 
-    /// The number of this node's replica of a group.
+    /// Returns the number of this node's replica of a group.
     #[must_use]
     pub fn number(&self, group: GroupId) -> u16 {
         self.known().numbers.get(&group.0).copied().unwrap_or(0)
     }
 
-    /// Notes the incarnation of a group. Durable when it returns.
+    /// Durably records the incarnation of a group.
     ///
     /// # Errors
-    /// What the disk reports; then the old one stands.
+    /// Any I/O error. The old value then remains in effect.
     pub fn note(&self, group: GroupId, life: Incarnation) -> Result<(), IncarnationsError> {
         self.change(|known| known.lives.insert(group.0, life.0))
     }
 
-    /// Notes the number of this node's replica of a group. Durable when it returns.
+    /// Durably records the number of this node's replica of a group.
     ///
     /// # Errors
-    /// What the disk reports; then the old one stands.
+    /// Any I/O error. The old value then remains in effect.
     pub fn note_number(&self, group: GroupId, number: u16) -> Result<(), IncarnationsError> {
         self.change(|known| known.numbers.insert(group.0, number))
     }
@@ -124,7 +125,7 @@ impl Incarnations {
     }
 }
 
-/// Version, checksum, record.
+/// Encodes the file: version, checksum, record.
 fn encode(known: &Known) -> Vec<u8> {
     let (version, record) = match known.numbers.is_empty() {
         true => (LIVES, postcard::to_stdvec(&known.lives)),
@@ -145,12 +146,12 @@ fn decode(bytes: &[u8]) -> Result<Known, IncarnationsError> {
     let (&version, rest) = bytes.split_first().ok_or_else(|| corrupt("it is empty"))?;
     if !matches!(version, LIVES | NUMBERED) {
         return Err(corrupt(&format!(
-            "its version is {version}, this program reads {LIVES} and {NUMBERED}"
+            "it has format version {version}, but this build reads versions {LIVES} and {NUMBERED}"
         )));
     }
     let (checksum, record) = rest
         .split_first_chunk::<4>()
-        .ok_or_else(|| corrupt("it is cut short"))?;
+        .ok_or_else(|| corrupt("it is truncated"))?;
     if u32::from_le_bytes(*checksum) != crc32fast::hash(record) {
         return Err(corrupt("its checksum does not match"));
     }

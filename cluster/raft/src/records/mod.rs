@@ -1,6 +1,6 @@
-//! Small files in which a node keeps what it must not forget: who it is, in which incarnations its groups are, which
-//! of its replicas are in quarantine. The start of a node reads them first. Guarantees: a change survives a crash
-//! when it returns, and a damaged file is refused. Left to others: the log and the state.
+//! The small durable files of a node: its identity, the incarnations of its groups, and its quarantined replicas.
+//!
+//! A change is durable when its method returns, and a damaged file is rejected.
 
 pub(crate) mod file;
 pub mod identity;

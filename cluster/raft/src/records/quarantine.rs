@@ -1,8 +1,7 @@
-//! Quarantine of a node: the replicas that were found to differ and must not take part again before
-//! they begin anew, and the evidence of it. `replicas::quarantine` sets and lifts them, the supervisor asks
-//! before it opens a shard. Guarantees: a fence that was set survives a crash, and is lifted only
-//! when the replica's log is gone; evidence is kept for people, a bounded number of times. Left to
-//! others: taking the replica out of its group (`placement`), the old state itself (the store).
+//! Durable records of diverged replicas: a fence that keeps each out of its group, and evidence for the operator.
+//!
+//! A fence survives a crash and is lifted only after the replica's log is removed. A limited number of evidence files
+//! is retained.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -18,29 +17,30 @@ use crate::limits::EVIDENCE_MAX;
 use crate::ports::disk::Disk;
 use crate::types::{DIVERGED, Divergence, NodeId, group_of};
 
-/// How long a replica rests that was found to differ for the second time.
+/// The backoff before rebuilding a replica that has diverged for the second time.
 const REST: Duration = Duration::from_secs(30);
 
-/// Files of fences that are set.
+/// The name prefix of fence files.
 const FENCE: &str = "fence-";
-/// Files of evidence, for people.
+/// The name prefix of evidence files.
 const EVIDENCE: &str = "evidence-";
 const VERSION: u8 = 1;
 
-/// Why fences cannot be read.
+/// An error from reading or writing fences.
 #[derive(Debug, thiserror::Error)]
 pub enum QuarantineError {
     /// The disk failed.
-    #[error("E-fence-io: the fences of this node cannot be read or written: {0}")]
+    #[error("E-fence-io: cannot read or write this node's quarantine records: {0}")]
     Io(#[from] io::Error),
     /// A file is damaged or from another version.
     #[error(
-        "E-fence-corrupt: the file `{name}` of the data folder is damaged: {reason}; remove it and the node's state of that shard"
+        "E-fence-corrupt: the file `{name}` in the data directory is damaged: {reason}; remove it and this node's \
+         state of that shard"
     )]
     Corrupt {
         /// The file.
         name: String,
-        /// What is wrong.
+        /// A description of the damage.
         reason: &'static str,
     },
 }
@@ -53,11 +53,10 @@ pub struct Quarantine {
 }
 
 impl Quarantine {
-    /// Reads the fences that were set before by node `local`. Those of an earlier id are removed:
-    /// what they fenced is gone with that id.
+    /// Reads the fences of node `local`. Fences of an earlier node id are removed, because that id's data is gone.
     ///
     /// # Errors
-    /// As in `QuarantineError`: a node that does not know its fences must not take part.
+    /// See [`QuarantineError`]. The node must not start then.
     pub fn open(disk: Arc<dyn Disk>, local: NodeId) -> Result<Self, QuarantineError> {
         let mut held = BTreeMap::new();
         for name in disk.list()? {
@@ -81,22 +80,22 @@ impl Quarantine {
         self.held.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether the replica of that shard must not take part.
+    /// Returns whether the local replica of `shard` is fenced.
     #[must_use]
     pub fn holds(&self, shard: ShardId) -> bool {
         self.held().contains_key(&shard)
     }
 
-    /// The shards of all fences.
+    /// Returns the fenced shards.
     #[must_use]
     pub fn shards(&self) -> Vec<ShardId> {
         self.held().keys().copied().collect()
     }
 
-    /// Sets a fence and writes the evidence. Durable when it returns.
+    /// Durably sets a fence and writes the evidence.
     ///
     /// # Errors
-    /// What the disk reports; then nothing is set.
+    /// Any I/O error. The fence is then not set.
     pub fn set(&self, divergence: &Divergence) -> Result<(), QuarantineError> {
         write(
             &*self.disk,
@@ -114,8 +113,8 @@ impl Quarantine {
         Ok(())
     }
 
-    /// Whether a fence has been set for so long that the replica may begin anew: at once for the first
-    /// time, later and later for a replica that differs again and again.
+    /// Returns whether the replica may be rebuilt: immediately after its first divergence, and with exponential backoff
+    /// after further ones.
     #[must_use]
     pub fn has_rested(&self, shard: ShardId) -> bool {
         let since = self.held().get(&shard).copied();
@@ -125,10 +124,10 @@ impl Quarantine {
         since.is_none_or(|since| since.elapsed() >= rest(times))
     }
 
-    /// Lifts a fence. The evidence stays.
+    /// Lifts a fence and keeps the evidence.
     ///
     /// # Errors
-    /// What the disk reports; then it is still set.
+    /// Any I/O error. The fence then remains set.
     pub fn lift(&self, shard: ShardId) -> Result<(), QuarantineError> {
         remove(&*self.disk, &file_name(shard))?;
         self.disk.sync_directory()?;
@@ -136,7 +135,7 @@ impl Quarantine {
         Ok(())
     }
 
-    /// Its files, the oldest first: names of one shard sort by their index.
+    /// Returns a shard's evidence files, oldest first. Their names sort by log index.
     fn evidence_of(&self, shard: ShardId) -> io::Result<Vec<String>> {
         let prefix = format!("{EVIDENCE}{shard}-");
         let mut names = self.disk.list()?;
@@ -154,7 +153,7 @@ impl Quarantine {
     }
 }
 
-/// How long a replica rests that was found to differ for the so-manieth time.
+/// Returns the backoff for a replica that has diverged `times` times.
 fn rest(times: usize) -> Duration {
     match times {
         0 | 1 => Duration::ZERO,
@@ -170,7 +169,7 @@ fn evidence_name(divergence: &Divergence) -> String {
     format!("{EVIDENCE}{}-{:020}", divergence.shard, divergence.index())
 }
 
-/// What a person has to know, a line each.
+/// Formats the evidence file, with one fact per line.
 fn evidence(divergence: &Divergence) -> Vec<u8> {
     let group: GroupId = group_of(divergence.shard);
     let mut text = format!(
@@ -181,17 +180,17 @@ fn evidence(divergence: &Divergence) -> Vec<u8> {
         divergence.majority,
     );
     for (node, hash) in &divergence.said {
-        let _ = writeln!(text, "node {node:016x} said {hash}");
+        let _ = writeln!(text, "node {node:016x} reported {hash}");
     }
     let _ = writeln!(
         text,
-        "the state of this replica is kept in the state store as group {}, the replica's own group was {group}",
+        "the state of this replica is kept in the state store as group {}; its original group was {group}",
         group.aside()
     );
     text.into_bytes()
 }
 
-/// Version, checksum, record.
+/// Encodes a fence: version, checksum, record.
 fn encode(local: NodeId, divergence: &Divergence) -> Vec<u8> {
     let record = postcard::to_stdvec(&(local, divergence)).expect("postcard encodes a divergence");
     let mut bytes = vec![VERSION];
@@ -210,13 +209,13 @@ fn read(disk: &dyn Disk, name: &str) -> Result<(NodeId, Divergence), QuarantineE
 fn decode(bytes: &[u8]) -> Result<(NodeId, Divergence), &'static str> {
     let (&version, rest) = bytes.split_first().ok_or("it is empty")?;
     if version != VERSION {
-        return Err("it is of another version");
+        return Err("it has an unsupported format version");
     }
-    let (checksum, record) = rest.split_first_chunk::<4>().ok_or("it is cut short")?;
+    let (checksum, record) = rest.split_first_chunk::<4>().ok_or("it is truncated")?;
     if u32::from_le_bytes(*checksum) != crc32fast::hash(record) {
         return Err("its checksum does not match");
     }
-    postcard::from_bytes(record).map_err(|_| "it is no divergence")
+    postcard::from_bytes(record).map_err(|_| "it is not a divergence record")
 }
 
 #[cfg(test)]
@@ -279,7 +278,7 @@ mod tests {
             format!("log index {}", 2_000 * EVIDENCE_MAX - 1),
             format!("hash of this replica {own}"),
             format!("hash of the majority {majority}"),
-            format!("node {:016x} said {own}", 18),
+            format!("node {:016x} reported {own}", 18),
         ] {
             assert!(text.contains(&part), "{part} in {text}");
         }

@@ -1,7 +1,6 @@
-//! This node's replicas: opens and closes them as the shard map says, and tells the other nodes how they are. The
-//! system group's state comes before it, each replica's group after it. Guarantees: a replica takes part only with the
-//! log and the state of its incarnation, and never while it is in quarantine. Left to others: changing the map
-//! (`placement`).
+//! Opens and closes this node's replicas according to the shard map, and reports their status.
+//!
+//! A replica participates only with the log and state of the current incarnation, and never while it is quarantined.
 
 pub(crate) mod open;
 pub(crate) mod quarantine;
@@ -28,36 +27,36 @@ use crate::routing::Router;
 use crate::types::NodeInfo;
 use open::ReplicaOpener;
 
-/// What opens and closes the replicas of shards on this node.
+/// The manager of this node's shard replicas.
 pub(crate) struct Replicas {
     pub(crate) router: Arc<Router>,
-    /// Those that are open.
+    /// The open replicas.
     pub(crate) open: Arc<OpenReplicas>,
     pub(crate) opener: ReplicaOpener,
     /// Removes and claims logs.
     pub(crate) groups: Arc<Opener>,
     pub(crate) stores: Arc<dyn StoreProvider>,
-    /// Those that must not take part.
+    /// The replicas that must not participate.
     pub(crate) quarantine: Arc<Quarantine>,
-    /// Of which incarnations the logs here are.
+    /// The incarnations that the local logs belong to.
     pub(crate) incarnations: Arc<Incarnations>,
     /// This node's name and address.
     pub(crate) info: NodeInfo,
     pub(crate) report: ReportSoon,
-    /// Those that the map does not name any more, and since when.
+    /// The open replicas that are no longer in the shard map, and since when.
     pub(crate) unwanted: Mutex<BTreeMap<ShardId, Instant>>,
 }
 
-/// Why a replica cannot take part.
+/// An error from opening a replica.
 #[derive(Debug, thiserror::Error)]
 pub enum ReplicaError {
-    /// Its group does not open, or its log cannot be changed.
+    /// Its group cannot be opened, or its log cannot be changed.
     #[error(transparent)]
     Group(#[from] GroupError),
-    /// Its incarnation cannot be noted.
+    /// Its incarnation cannot be recorded.
     #[error(transparent)]
     Incarnation(#[from] IncarnationsError),
     /// Its state cannot be read.
-    #[error("E-system-state: the system group's state cannot be read: {0}")]
+    #[error("E-system-state: cannot read the system group's state: {0}")]
     State(String),
 }

@@ -1,6 +1,4 @@
-//! Opens replicas of shards: state, group, proposer, and the tasks of a leader. `reconcile` comes before it, the list of
-//! open replicas after it. Guarantees: a leader's work begins after the first entry of its own term is applied, and ends
-//! with the replica. Left to others: which replicas belong here (`reconcile`), whether they may take part (`records`).
+//! Opens a shard replica: its state machine, group, proposer and leader tasks.
 
 use std::sync::Arc;
 
@@ -28,32 +26,27 @@ use crate::state_machine::news::NewsBoard;
 use crate::state_machine::shard::{DriverEvent, MachineParts, ShardMachine};
 use crate::types::group_of;
 
-/// Opens replicas, all with the same parts of the node.
+/// The dependencies shared by all shard replicas of a node.
 pub(crate) struct ReplicaOpener {
     pub(crate) groups: Arc<Opener>,
     pub(crate) stores: Arc<dyn StoreProvider>,
-    /// Runs turns.
     pub(crate) engine: Arc<dyn Engine>,
-    /// Where entries are applied.
     pub(crate) apply: Arc<dyn ApplyThreads>,
-    /// Makes the HTTP requests of workers.
+    /// The client for workers' HTTP requests.
     pub(crate) http: Arc<dyn HttpClient>,
-    /// Says what workers reach on the bus.
     pub(crate) reach: Arc<dyn Reach>,
     pub(crate) time: Arc<NodeTime>,
-    /// Finds other shards.
     pub(crate) router: Arc<Router>,
-    /// Bounds of a leader's work.
     pub(crate) limits: Arc<DriverLimits>,
-    /// Rung when a replica is found to differ.
+    /// Notified when a replica diverges.
     pub(crate) alarm: Arc<Notify>,
 }
 
 impl ReplicaOpener {
-    /// Opens this node's replica of that number from its log and store, and takes part in the shard's group.
+    /// Opens the replica with the given number from its log and store, and joins the shard's group.
     ///
     /// # Errors
-    /// Where the log or the store cannot be read.
+    /// Fails if the log or the store cannot be read.
     pub(crate) async fn open(
         &self,
         identity: ShardIdentity,
@@ -121,7 +114,7 @@ impl ReplicaOpener {
         let stores = Arc::clone(&self.stores);
         let home = lane.clone();
         let memory = Arc::clone(&self.groups.memory);
-        // The store may read from a disk, so it is opened where it will be used.
+        // Opening the store may block, so it runs on the group's apply thread.
         let opened = lane
             .run(move || -> Result<_, MachineError> {
                 let store = stores.open(group)?;
@@ -137,7 +130,7 @@ impl ReplicaOpener {
     }
 }
 
-/// Starts what runs beside a replica as long as it is open, and acts only while this node leads.
+/// Spawns the replica's background tasks, which act only while this node is the leader.
 fn begin(
     parts: Arc<DriverParts>,
     driven: mpsc::UnboundedReceiver<DriverEvent>,

@@ -99,7 +99,7 @@ impl SystemGroup {
     }
 }
 
-/// Whether `node` is another node, is alive, and reports no damage in its replica of the group.
+/// Returns whether `node` is another node, is alive, and reports no damage in its replica of the group.
 fn is_intact_peer(router: &Router, group: GroupId, node: Option<NodeId>) -> bool {
     let recently = 2 * Duration::from_millis(router.limits.report_ms);
     node.is_some_and(|node| {

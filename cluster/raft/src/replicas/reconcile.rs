@@ -1,7 +1,6 @@
-//! Keeps this node's replicas as the shard map wants them: opens, initialises and closes groups. The system group's
-//! state comes before it, the opening of a replica (`open`) after it. Guarantees: a shard is initialised by one node
-//! only, the one the map names first; a replica is closed only when its group no longer names this node. Left to
-//! others: changing the map (`placement`), changing groups' members (`moves`).
+//! Reconciles this node's replicas with the shard map by opening, initialising and closing groups.
+//!
+//! Only a shard's preferred leader initialises it. A replica is closed only after its group has removed this node.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
@@ -19,8 +18,8 @@ use super::{ReplicaError, Replicas};
 use crate::group::replica::LocalShard;
 use crate::types::{NodeId, NodeInfo, ReplicaId, group_of, info_of};
 
-/// How long a replica that the map does not name waits to hear it from its group. The record in the
-/// map follows the group's own change, so it is right also where the group cannot tell.
+/// How long a replica that is no longer in the shard map waits for its group to confirm that. The map is updated after
+/// the group, so it is safe to close the replica without confirmation.
 const UNWANTED_PATIENCE: Duration = Duration::from_secs(10);
 
 impl Replicas {
@@ -28,8 +27,7 @@ impl Replicas {
         MemberId(self.router.endpoint.local)
     }
 
-    /// Opens what belongs here and is not open, all at once, so that their first flushes are
-    /// shared; closes what does not.
+    /// Opens the missing replicas concurrently, so that they share flushes, and closes the unassigned ones.
     pub(crate) async fn reconcile(&self) {
         let state = Arc::clone(&self.router.states.borrow());
         let wanted: Vec<(ShardId, &ShardAssignment)> = state
@@ -56,9 +54,9 @@ impl Replicas {
             };
             let number = state.replica_number(*shard, self.local());
             if local.incarnation < assignment.incarnation {
-                tracing::warn!(%shard, incarnation = %assignment.incarnation, "a shard goes on in a new incarnation");
+                tracing::warn!(%shard, incarnation = %assignment.incarnation, "the shard continues in a new incarnation");
             } else if local.group.address().number() < number {
-                tracing::info!(%shard, number, "this node was given the shard again");
+                tracing::info!(%shard, number, "the shard was assigned to this node again");
             } else {
                 continue;
             }
@@ -83,7 +81,7 @@ impl Replicas {
         }
     }
 
-    /// Whether the map names this node for a shard, now or when the move under way is done.
+    /// Returns whether the shard is assigned to this node or is being moved to it.
     fn belongs_here(&self, assignment: &ShardAssignment) -> bool {
         let comes = matches!(
             assignment.step,
@@ -103,18 +101,18 @@ impl Replicas {
         let number = state.replica_number(shard, self.local());
         let held = self.incarnations.number(group_of(shard));
         if number < held {
-            tracing::info!(%shard, number, held, "the shard map does not know this replica yet");
+            tracing::info!(%shard, number, held, "the shard map has an outdated number for this replica");
             self.tell_number(shard, held).await;
             return;
         }
         if let Err(error) = self.fit(shard, assignment, number).await {
-            tracing::error!(%shard, %error, "a replica is not made fit to take part yet");
+            tracing::error!(%shard, %error, "failed to prepare a replica's data; will retry");
             return;
         }
         let local = match self.opener.open(identity, number).await {
             Ok(local) => local,
             Err(error) => {
-                tracing::error!(%shard, %error, "a shard does not open on this node");
+                tracing::error!(%shard, %error, "failed to open a shard on this node");
                 let repairs = &self.groups.network.repairs;
                 repairs.note_open_error(group_of(shard), error.to_string());
                 return;
@@ -123,7 +121,7 @@ impl Replicas {
         if !assignment.created && assignment.preferred_leader == self.local() {
             let voters = members_of(state, assignment);
             if let Err(error) = local.group.initialise(voters).await {
-                tracing::error!(%shard, %error, "a shard was not initialised");
+                tracing::error!(%shard, %error, "failed to initialise a shard");
             }
             let group = local.group.clone();
             drop(tokio::spawn(async move { group.elect_soon().await }));
@@ -134,10 +132,11 @@ impl Replicas {
         self.report.ring();
     }
 
-    /// Makes what is here of a shard fit for the incarnation that the map says: on the node that the shard goes
-    /// on from, it becomes the only member of the group; elsewhere it is kept aside. What is left of an
-    /// earlier replica of this node is removed. Every step may be done again after a crash; what was reached is
-    /// noted last.
+    /// Prepares the local data for the incarnation and replica number in the shard map.
+    ///
+    /// In a new incarnation, the recovery source becomes the group's only member, and other nodes set their state
+    /// aside. The data of an earlier replica is removed. Every step can be repeated after a crash, and progress is
+    /// recorded last.
     async fn fit(
         &self,
         shard: ShardId,
@@ -164,16 +163,16 @@ impl Replicas {
         Ok(())
     }
 
-    /// A group of one has nobody to wait for.
+    /// Starts an election immediately if this node is the only voter.
     async fn hurry(&self, local: &LocalShard) {
         let (voters, _) = local.group.members();
         if voters.len() == 1 && voters.contains(&self.local().0) {
-            // A group that has stopped is reported where it is used.
+            // A stopped group is reported when it is used.
             let _ = local.group.elect().await;
         }
     }
 
-    /// Records the shards that this node leads and that the map does not know as made.
+    /// Marks the shards that this node leads as created in the shard map.
     async fn record_created(&self, state: &SystemState) {
         let made = state
             .shards
@@ -191,8 +190,8 @@ impl Replicas {
         }
     }
 
-    /// This node's state of the system group is behind, or was recovered from a node that was: it has to know the number
-    /// of a replica before the replica opens.
+    /// Reports a replica number that the system state lacks, because it is lagging or was recovered from a lagging
+    /// node. The replica opens only after that.
     async fn tell_number(&self, shard: ShardId, number: u16) {
         let node = self.local();
         let known = SystemCommand::KnowReplica {
@@ -207,11 +206,11 @@ impl Replicas {
         let router = &self.router;
         let deadline = Duration::from_millis(router.limits.request_ms);
         if let Err(error) = router.submit_system(commands, deadline).await {
-            tracing::debug!(%error, "the shard map learns of this node's replicas later");
+            tracing::debug!(%error, "failed to update the shard map with this node's replicas; will retry");
         }
     }
 
-    /// Closes a replica that its group does not name any more, and forgets its data.
+    /// Closes a replica that was removed from its group, and deletes its data.
     async fn close(&self, local: &Arc<LocalShard>, assignment: &ShardAssignment) {
         let shard = local.id;
         let (_, nodes) = local.group.members();
@@ -223,28 +222,28 @@ impl Replicas {
         if !is_old && nodes.contains(&self.local().0) && since.elapsed() < UNWANTED_PATIENCE {
             return;
         }
-        tracing::info!(%shard, "this node gives its replica up");
+        tracing::info!(%shard, "removing this node's replica");
         self.open.remove(shard);
         local.group.shutdown().await;
         let group = group_of(shard);
         if let Err(error) = self.groups.remove(group).await {
-            tracing::warn!(%shard, %error, "the log of a shard was not removed");
+            tracing::warn!(%shard, %error, "failed to remove a shard's log");
         }
         if let Err(error) = self.stores.remove(group) {
-            tracing::warn!(%shard, %error, "the store of a shard was not removed");
+            tracing::warn!(%shard, %error, "failed to remove a shard's state store");
         }
         self.report.ring();
     }
 }
 
-/// The replicas of a shard with what a group's membership knows of them.
+/// Returns the nodes of a shard's replicas, with their names and addresses.
 fn members_of(state: &SystemState, assignment: &ShardAssignment) -> BTreeMap<NodeId, NodeInfo> {
     let members = assignment.replicas.iter();
     let members = members.map(|node| (node.0, info_of(state, node.0)));
     members.collect()
 }
 
-/// Reconciles whenever the system state changes, and from time to time.
+/// Reconciles periodically and whenever the system state changes.
 pub(crate) async fn run(replicas: Arc<Replicas>) {
     let mut states = replicas.router.states.clone();
     loop {

@@ -1,6 +1,4 @@
-//! What this node tells all others of itself, from time to time, and soon where something changed. Its replicas and its
-//! health come before it, the boards of the other nodes after it. Guarantees: nothing is told before this node is a
-//! member. Left to others: what the others make of it (`heartbeat`).
+//! Broadcasts this node's status periodically and after changes, once it is a member.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,21 +13,19 @@ use crate::records::identity::Keeper;
 use crate::status::Overview;
 use crate::types::NodeInfo;
 
-/// What reports are made from.
+/// The sources of this node's status reports.
 pub(crate) struct Reporter {
-    /// Who this node is.
     pub(crate) keeper: Arc<Keeper>,
     /// This node's name and address.
     pub(crate) info: NodeInfo,
-    /// How it is.
     pub(crate) overview: Arc<Overview>,
     pub(crate) soon: ReportSoon,
-    /// Whether this node takes part for others to see.
+    /// Whether this node has finished starting.
     pub(crate) serving: AtomicBool,
 }
 
 impl Reporter {
-    /// What this node tells of itself; none before it is a member.
+    /// Builds the report, or returns `None` before this node is a member.
     fn report(&self) -> Option<Report> {
         let identity = self.keeper.get();
         let Overview {
@@ -67,7 +63,7 @@ impl Reporter {
         })
     }
 
-    /// Tells all nodes.
+    /// Broadcasts the report.
     pub(crate) async fn tell(&self) {
         if let Some(report) = self.report() {
             let endpoint = &self.overview.router.endpoint;
@@ -75,14 +71,15 @@ impl Reporter {
         }
     }
 
-    /// From now on others see this node take part.
+    /// Marks this node as serving.
     pub(crate) fn serve(&self) {
         self.serving.store(true, Ordering::Relaxed);
         self.soon.ring();
     }
 }
 
-/// A leader that heard no quorum for `silent_after` does not say that it leads: it can commit nothing.
+/// Builds a shard's report. A leader without a response from a quorum for `silent_after` does not claim leadership,
+/// because it cannot commit.
 fn of_shard(local: &LocalShard, silent_after: Duration, now_ms: u64) -> ShardReport {
     let leads = local.group.leads();
     let standing = &local.standing;
@@ -96,7 +93,7 @@ fn of_shard(local: &LocalShard, silent_after: Duration, now_ms: u64) -> ShardRep
         held: local.group.held(),
         receiving: local.group.receiving(),
         load: local.load.per_second(now_ms),
-        // Once there is a verdict, a follower's word is of no more use to anybody.
+        // A follower's hash is not needed once there is a verdict.
         checkpoint: standing.own().filter(|_| leads).or(standing.undecided()),
         agreed: leads.then(verdict).flatten(),
     }
@@ -107,7 +104,7 @@ fn term_of(group: &Group) -> u64 {
     vote.leader_id.term
 }
 
-/// Tells all nodes from time to time, and soon where leadership changes or a node that starts asks.
+/// Reports periodically, and early when triggered or when a starting node needs a report.
 pub(crate) async fn tell_all(reporter: Arc<Reporter>) {
     let router = &reporter.overview.router;
     let every = Duration::from_millis(router.limits.report_ms);

@@ -1,6 +1,5 @@
-//! This node's replica of the system group. The start of the node and `system_recovery` open it; everybody who asks
-//! who is a member and where a shard lives gets its state. Guarantees: it is opened in the incarnation that was
-//! noted. Left to others: founding it (`node`), its members (`placement`).
+//! Opens this node's replica of the system group in its recorded incarnation, at startup and after a recovery or
+//! rebuild.
 
 use std::sync::Arc;
 
@@ -21,26 +20,25 @@ use crate::state_machine::host::Host;
 use crate::state_machine::system::SystemMachine;
 use crate::types::{NodeId, SYSTEM};
 
-/// What the system group is opened with, again and again where it is recovered.
+/// The dependencies for opening and reopening the system group.
 pub(crate) struct SystemGroup {
     pub(crate) groups: Arc<Opener>,
     pub(crate) replicas: Arc<OpenReplicas>,
     pub(crate) stores: Arc<dyn StoreProvider>,
-    /// Where entries are applied.
     pub(crate) apply: Arc<dyn ApplyThreads>,
     pub(crate) incarnations: Arc<Incarnations>,
     pub(crate) time: Arc<NodeTime>,
-    /// Gets the state and every change of it.
+    /// Publishes the system state.
     pub(crate) states: watch::Sender<Arc<SystemState>>,
 }
 
 impl SystemGroup {
-    /// This node.
+    /// Returns this node's id.
     pub(super) fn local(&self) -> NodeId {
         self.groups.network.endpoint.local
     }
 
-    /// Opens it from what is here.
+    /// Opens the replica from its local data.
     pub(crate) async fn open(&self) -> Result<(), ReplicaError> {
         let states = self.states.clone();
         let incarnation = self.incarnations.of(SYSTEM);
@@ -78,7 +76,7 @@ impl SystemGroup {
     }
 }
 
-/// A group of one has nobody to wait for.
+/// Starts an election immediately if this node is the only voter.
 async fn hurry(group: &Group, local: NodeId) -> Result<(), GroupError> {
     let (voters, _) = group.members();
     match voters.len() == 1 && voters.contains(&local) {

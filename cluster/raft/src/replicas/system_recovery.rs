@@ -1,8 +1,7 @@
-//! The incarnation of the system group. It begins a new one when an operator lets one node go on alone, after
-//! most of the nodes that voted are gone for good; the other nodes that are left hear of it and begin
-//! anew as its learners. The reports of nodes come before it, the system group after it. Guarantees:
-//! nodes of two incarnations never count each other's votes; a node keeps its own id and its replicas. Left to
-//! others: whether it is right to do so (the operator), the shards' own lives (`reconcile`).
+//! Recovers the system group after it has permanently lost its quorum.
+//!
+//! An operator makes one node the only member of a new incarnation. The surviving nodes see that in its reports and
+//! rejoin as learners, keeping their ids and shard replicas. Votes never count across incarnations.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,25 +14,26 @@ use crate::errors::GroupError;
 use crate::routing::Router;
 use crate::types::{NodeInfo, SYSTEM};
 
-/// How often to look for a newer incarnation, where nothing is heard.
+/// The polling interval for a newer incarnation while no heartbeats arrive.
 const LOOK: Duration = Duration::from_millis(500);
 
 impl SystemGroup {
-    /// This node goes on alone as the system group, from what it holds.
+    /// Starts a new incarnation from the local replica, with this node as its only member.
     pub(crate) async fn go_on_alone(&self, info: &NodeInfo) -> Result<(), ReplicaError> {
         let incarnation = Incarnation(self.incarnations.of(SYSTEM).0 + 1);
-        tracing::warn!(%incarnation, "this node goes on alone as the system group");
+        tracing::warn!(%incarnation, "recovering the system group with this node as its only member");
         if let Some(system) = self.replicas.system() {
             system.group.close().await;
         }
-        // First the incarnation: from here on this node hears no node of the old one.
+        // Record the incarnation first, so that this node ignores the old one from here on.
         self.incarnations.note(SYSTEM, incarnation)?;
         let own = self.local().into();
         self.groups.claim(SYSTEM, own, info.clone()).await?;
         self.open().await
     }
 
-    /// Every step may be done again after a crash; the incarnation is noted last.
+    /// Resets the local replica for `incarnation`. Every step can be repeated after a crash, and the incarnation is
+    /// recorded last.
     async fn begin_anew(&self, incarnation: Incarnation) -> Result<(), ReplicaError> {
         if let Some(system) = self.replicas.system() {
             system.group.close().await;
@@ -59,14 +59,14 @@ pub(crate) async fn follow(system: Arc<SystemGroup>, router: Arc<Router>) {
             }
             continue;
         }
-        tracing::warn!(%incarnation, "the system group goes on in a new incarnation; this node joins it");
+        tracing::warn!(%incarnation, "the system group was recovered in a new incarnation; this node is rejoining it");
         if let Err(error) = system.begin_anew(incarnation).await {
-            tracing::error!(%error, "this node does not join the new incarnation of the system group yet");
+            tracing::error!(%error, "failed to join the new incarnation of the system group; will retry");
         }
     }
 }
 
-/// Whether too few of the voters of the system group are heard for it to go on by itself.
+/// Returns whether too few voters of the system group are reachable for a quorum.
 pub(crate) fn has_no_quorum(router: &Router) -> bool {
     let Some(system) = router.system() else {
         return false;
@@ -76,7 +76,7 @@ pub(crate) fn has_no_quorum(router: &Router) -> bool {
     heard.count() * 2 <= voters.len()
 }
 
-/// Waits until the node that went on alone leads.
+/// Waits until this node leads the recovered system group.
 pub(crate) async fn await_leadership(router: &Router, at_most: Duration) -> Result<(), GroupError> {
     let leads = async {
         loop {

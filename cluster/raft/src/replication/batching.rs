@@ -1,8 +1,7 @@
-//! Gathers the requests of all groups to one node into few messages. Heartbeat workers and
-//! replication of openraft come before it, `server` of the other node after it. Guarantees: what
-//! one group asked first is sent first; each request gets its own answer; a message stays within
-//! its bytes, unless one request alone is larger; so many messages are under way at a time, and
-//! what comes meanwhile shares the next one. Left to others: when to ask, what an answer means.
+//! Batches the raft requests of all groups to one node into few bus messages.
+//!
+//! Requests are sent in order, and each gets its own response. The number of messages in flight is limited, and
+//! requests that arrive meanwhile share the next message.
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -19,20 +18,20 @@ use super::messages::{ReplicaAddress, Request, Response};
 use super::{CallError, Network};
 use crate::types::NodeId;
 
-/// Most bytes of entries in one message, beyond its first request: a message of the bus holds
-/// 1 MiB, and one request at most half of that, or a single entry.
+/// The maximum size of the entries in a message with several requests. A bus message holds 1 MiB, and one request has
+/// at most half of that or a single entry.
 const MESSAGE_BYTES: usize = 256 << 10;
 
-/// How requests of one kind travel.
+/// The batching options for one kind of request.
 #[derive(Debug, Clone)]
 pub(super) struct Rules {
-    /// On which subject and connection.
+    /// The subject and connection to use.
     pub(super) channel: RaftChannel,
     /// How long the first request waits for others.
     pub(super) linger: Duration,
-    /// Of a message with its answers.
+    /// The timeout of a message, including its responses.
     pub(super) deadline: Duration,
-    /// Messages under way at a time.
+    /// The maximum number of messages in flight.
     pub(super) in_flight: usize,
 }
 
@@ -49,7 +48,7 @@ pub(super) struct Gatherer {
 }
 
 impl Gatherer {
-    /// Starts the task that sends to `target`. It ends with `network`.
+    /// Starts the task that sends to `target`. It ends when `network` is dropped.
     pub(super) fn start(network: &Arc<Network>, target: NodeId, rules: Rules) -> Self {
         let (queue, asked) = mpsc::unbounded_channel();
         let pump = Pump {
@@ -64,7 +63,7 @@ impl Gatherer {
         Self { queue }
     }
 
-    /// Sends one request with the next message and waits for its answer.
+    /// Queues a request for the next message and waits for its response.
     pub(super) async fn ask(
         &self,
         group: ReplicaAddress,
@@ -103,15 +102,15 @@ impl Pump {
                 return;
             };
             let batch = take(&mut self.waiting);
-            // Messages leave in this order.
+            // Polling once here makes messages leave in order.
             if let Err(sending) = begin(send(network, self.target, &self.rules, batch)).await {
                 self.under_way.push(sending);
             }
         }
     }
 
-    /// Waits until something is to be sent and may be; answers of earlier messages come meanwhile.
-    /// False once nobody can ask any more.
+    /// Waits until a request is queued and a message may be sent, while driving the messages in flight. Returns false
+    /// once the queue is closed.
     async fn next(&mut self) -> bool {
         loop {
             let may_send = self.under_way.len() < self.rules.in_flight;
@@ -130,7 +129,7 @@ impl Pump {
     }
 }
 
-/// At least one request, and more while the message stays within its bytes.
+/// Takes at least one request, and more while the message stays within its size limit.
 fn take(waiting: &mut VecDeque<Asked>) -> Vec<Asked> {
     let mut bytes = 0;
     let mut batch = Vec::new();
@@ -158,7 +157,7 @@ fn send(
             requests.push((asked.group, asked.request));
             answers.push(asked.answer);
         }
-        // Whoever stopped waiting for an answer is of no interest any more.
+        // Callers that stopped waiting are ignored.
         match network.call(target, channel, &requests, deadline).await {
             Ok(responses) => {
                 for (answer, response) in answers.into_iter().zip(responses) {

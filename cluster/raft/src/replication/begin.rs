@@ -1,19 +1,19 @@
-//! Hands over what must keep its place: messages to the bus, requests to a group's core. `batching` and `server` come
-//! before it, a queue after it. Guarantees: a future that only has to enter a queue with room has entered it when this
-//! returns. Left to others: waiting for the rest.
+//! Polls a future once immediately, so that it enters its queue in call order.
+//!
+//! This keeps messages to the bus and requests to a group's core ordered without waiting for their responses.
 
 use std::future::Future;
 use std::pin::Pin;
 
 use tokio::task::coop::unconstrained;
 
-/// A future that has begun, and waits.
+/// A future that was polled once and is still pending.
 pub(super) type Begun<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
-/// Polls once; gives the result, or what is left to wait for.
+/// Polls `future` once and returns its result, or the pending future.
 ///
-/// tokio lets a task that did much in one turn wait at the next queue, without a place in it. A node that was away finds
-/// hundreds of messages, and then later entries would overtake earlier ones.
+/// The poll bypasses tokio's cooperative budget. Otherwise a task with hundreds of queued messages would yield before
+/// entering the queue, and later entries could overtake earlier ones.
 pub(super) async fn begin<T>(
     future: impl Future<Output = T> + Send + 'static,
 ) -> Result<T, Begun<T>> {

@@ -1,7 +1,5 @@
-//! openraft's side of the network: one client per group, peer and kind. openraft's replication
-//! comes before it, `server` of the peer after it. Guarantees: appends are pipelined, and answered
-//! in the order of the requests; pre-votes and hand-overs are really asked. Left to others:
-//! deciding what an answer changes.
+//! Implements openraft's network client, one per group, peer and purpose. Appends are pipelined, and their responses
+//! are returned in request order.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -32,7 +30,7 @@ use crate::errors::group_name;
 use crate::state_machine::host::{Snapshot, SnapshotData};
 use crate::types::{Config, LogId, NodeInfo, Reference, ReplicaId, SYSTEM, Vote, units};
 
-/// Makes the clients of one group.
+/// The client factory of one group.
 pub struct Clients {
     network: Arc<Network>,
     group: ReplicaAddress,
@@ -40,19 +38,19 @@ pub struct Clients {
     acknowledged: BTreeMap<ReplicaId, Acknowledged>,
 }
 
-/// What a client is for.
+/// The kind of traffic that a client carries.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Purpose {
     Log,
     Heartbeat,
 }
 
-/// Talks to one peer about one group.
+/// The client for one group and peer.
 pub struct Client {
     network: Arc<Network>,
-    /// The replica here.
+    /// The local replica.
     group: ReplicaAddress,
-    /// The one there.
+    /// The remote replica.
     peer: ReplicaId,
     purpose: Purpose,
     awaited: Awaited,
@@ -60,7 +58,7 @@ pub struct Client {
 }
 
 impl Clients {
-    /// The clients of `group`, of which so much is awaited on other nodes.
+    /// Creates the factory for `group`. `awaited` tracks the entries that other nodes are waiting for.
     #[must_use]
     pub(crate) fn new(network: Arc<Network>, group: ReplicaAddress, awaited: Awaited) -> Self {
         Self {
@@ -96,7 +94,7 @@ impl RaftNetworkFactory<Config> for Clients {
     }
 }
 
-/// One append, with all that its future needs.
+/// The owned context of one append.
 #[derive(Clone)]
 struct Appender {
     network: Arc<Network>,
@@ -108,8 +106,8 @@ struct Appender {
 }
 
 impl Appender {
-    /// Sees to it that the peer has what the entries name. A failure comes back with the append, so that
-    /// openraft begins again with these entries.
+    /// Ensures that the peer has the entries' external payloads. A failure fails the append, so that openraft resends
+    /// these entries.
     async fn prepare(
         &self,
         request: AppendEntriesRequest<Config>,
@@ -153,15 +151,15 @@ impl Appender {
         })
     }
 
-    /// A leader that hears no quorum says nothing that would keep the others from electing: neither heartbeats nor
-    /// entries. It asks them whether they are there, and goes on once enough of them are. They may hear it although it
-    /// does not hear them: after a while it leads no more, and tells them that they need not wait.
+    /// Handles an append while no quorum is responding. The leader sends only probes, because heartbeats or entries
+    /// would keep followers that can still receive them from electing a new leader. After a while it steps down and
+    /// releases them.
     fn fall_silent(&self, vote: Vote) -> RPCError<Config> {
         self.network.knock(self.peer.node());
         if self.purpose == Purpose::Heartbeat {
             self.network.release(self.group, self.peer, vote);
         }
-        RPCError::Unreachable(Unreachable::from_string("this leader hears no quorum"))
+        RPCError::Unreachable(Unreachable::from_string("the leader has lost contact with its quorum"))
     }
 
     fn read(
@@ -179,7 +177,7 @@ impl Appender {
                 group = group_name(self.group.group()),
                 node = self.peer.node(),
                 index = previous.map(|id| id.index()),
-                "a replica no longer has entries that it acknowledged; the leader sends them again"
+                "a replica no longer has entries that it acknowledged; resending them"
             );
             self.network.payloads.doubt(self.peer.node());
         }
@@ -190,7 +188,7 @@ impl Appender {
             }
             other => match other.into_append_result(previous, last) {
                 Some(result) => Ok(result),
-                None => Err(network_error("an answer that fits no append")),
+                None => Err(network_error("unexpected response to an append")),
             },
         }
     }
@@ -205,11 +203,11 @@ impl Appender {
 struct Acknowledged(Arc<Mutex<(Option<Vote>, Option<LogId>)>>);
 
 impl Acknowledged {
-    /// Filters an answer to the leader of `vote` before openraft sees it.
+    /// Filters a response to the leader of `vote` before openraft sees it.
     ///
-    /// A conflict about an acknowledged entry makes openraft forget the peer's progress and send the log again. For a
-    /// pipelined append such a conflict proves nothing, because the append may have overtaken its predecessor, so it
-    /// is retried. A heartbeat is sent after the acknowledgement that it names, so its conflict proves the loss.
+    /// A conflict about an acknowledged entry makes openraft reset the peer's progress and resend the log. For a
+    /// pipelined append such a conflict proves nothing, because the append may have overtaken its predecessor, so it is
+    /// retried. A heartbeat is sent after the acknowledgement that it refers to, so its conflict proves the loss.
     fn check(
         &self,
         (vote, purpose): (Vote, Purpose),
@@ -269,7 +267,7 @@ impl Client {
         match responses.into_iter().next() {
             Some(response @ (Response::NoGroup | Response::Failed(_))) => Err(refused(&response)),
             Some(response) => Ok(response),
-            None => Err(network_error("no answer")),
+            None => Err(network_error("empty response")),
         }
     }
 
@@ -285,7 +283,7 @@ impl Client {
                 response.vote = without_unrequested_vote(own, response.vote, self.peer);
                 Ok(response)
             }
-            _ => Err(network_error("an answer that fits no vote")),
+            _ => Err(network_error("unexpected response to a vote request")),
         }
     }
 }
@@ -304,7 +302,7 @@ impl RaftNetworkV2<Config> for Client {
         Ok(result.into())
     }
 
-    /// Sends without waiting for the answer to the one before.
+    /// Pipelines appends without waiting for earlier responses.
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
@@ -322,7 +320,7 @@ impl RaftNetworkV2<Config> for Client {
         let appender = self.appender();
         let in_flight = self.network.timing.appends_in_flight;
         let preparing = appender.clone();
-        // Everything waits for what the system group says.
+        // Every node waits for the system state, so its commits are never delayed.
         let linger = match self.group.group() == SYSTEM {
             true => Duration::ZERO,
             false => self.network.timing.commit_linger,
@@ -398,7 +396,7 @@ impl RaftNetworkV2<Config> for Client {
         match self.control(request, option.soft_ttl()).await? {
             Response::Transfer(Ok(())) => Ok(Ok(())),
             Response::Transfer(Err(reason)) => Err(network_error(&reason)),
-            _ => Err(network_error("an answer that fits no hand-over")),
+            _ => Err(network_error("unexpected response to a leadership transfer")),
         }
     }
 }
@@ -429,7 +427,7 @@ mod tests {
         assert!(is_told(other.check(heartbeat, conflict(3))));
         assert!(is_told(acknowledged.check(vote(1), conflict(2))));
         assert!(acknowledged.check(vote(1), Ok(Ok(Some(id(3))))).is_ok());
-        // In a later term what was acknowledged may be gone: another leader had other entries.
+        // In a later term, another leader may have replaced the acknowledged entries.
         assert!(is_told(acknowledged.check(vote(3), conflict(3))));
     }
 }

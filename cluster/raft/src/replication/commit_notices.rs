@@ -1,7 +1,8 @@
-//! Lets the word of a commit travel with the group's entries. openraft's replication comes before it, the gatherer
-//! after it. Guarantees: entries pass at once and in order; what is committed is told at once where entries are rare or
-//! somebody on another node waits for it, else after a bounded time, so that a follower applies in larger runs and
-//! an entry needs no second message. Left to others: heartbeats, which say what is committed too.
+//! Coalesces commit index updates and piggybacks them on appends.
+//!
+//! Entries are never delayed or reordered. In a busy group the commit index is delayed by a bounded time, which saves a
+//! message per entry and lets followers apply larger batches. It is sent immediately if entries are rare or another
+//! node is waiting for it.
 
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ use crate::types::{Config, LogId, units};
 
 type Append = AppendEntriesRequest<Config>;
 
-/// How many units of a group's store somebody on another node waits for: that they are committed is told at once.
+/// The highest unit that a request on another node is waiting for. Commits up to it are sent immediately.
 #[derive(Debug, Clone)]
 pub(crate) struct Awaited(watch::Sender<u64>);
 
@@ -26,7 +27,7 @@ impl Default for Awaited {
 }
 
 impl Awaited {
-    /// Somebody waits for so many units.
+    /// Records that a request is waiting for `units`.
     pub(crate) fn raise(&self, units: u64) {
         self.0.send_if_modified(|awaited| {
             let is_more = units > *awaited;
@@ -36,8 +37,8 @@ impl Awaited {
     }
 }
 
-/// The requests of `input`, which say what is committed no more often than every `linger`, where entries come that
-/// often.
+/// Passes on the requests of `input`, advancing the commit index at most once per `linger` while entries arrive more
+/// often than that.
 pub(super) fn ride<S>(
     input: S,
     awaited: &Awaited,
@@ -67,13 +68,13 @@ struct Riding<S> {
     linger: Duration,
     /// When the last entry passed.
     last_entry: Option<Instant>,
-    /// Whether it came soon after the one before, so that another will.
+    /// Whether it closely followed the previous one, so that another is likely.
     is_busy: bool,
-    /// What the peer was told to be committed.
+    /// The commit index last sent to the peer.
     told: Option<LogId>,
-    /// When it was told last.
+    /// The time at which it was sent.
     told_at: Option<Instant>,
-    /// What it has not been told yet: a request without entries, behind all that passed.
+    /// The delayed commit index, as an empty request that follows all sent entries.
     owed: Option<Append>,
 }
 
@@ -99,7 +100,7 @@ impl<S: Stream<Item = Append> + Unpin> Riding<S> {
         self.owed.take().map(|owed| (owed, self))
     }
 
-    /// The next request, or what is owed once it is due.
+    /// Returns the next request, or the delayed one once it is due.
     async fn arrived(&mut self) -> Option<Append> {
         let (Some(_), Some(told_at)) = (&self.owed, self.told_at) else {
             return self.input.next().await;
@@ -119,7 +120,7 @@ impl<S: Stream<Item = Append> + Unpin> Riding<S> {
         !self.is_busy || self.told_at.is_none_or(is_late) || is_awaited()
     }
 
-    /// Keeps what the request says of commits; gives its entries, where it has any, with what the peer was told before.
+    /// Delays the request's commit index. Returns its entries, if any, with the previously sent commit index.
     fn owe(&mut self, mut request: Append) -> Option<Append> {
         let entries = std::mem::take(&mut request.entries);
         let last = entries.last().map(|entry| entry.log_id);
@@ -155,7 +156,7 @@ mod tests {
         LogId::new(leader, index)
     }
 
-    /// The entry before, that which is appended, and up to which all is committed.
+    /// The previous index, the appended index, and the commit index.
     type Said = (u64, Option<u64>, u64);
 
     fn append((previous, entry, committed): Said) -> Append {
@@ -200,7 +201,7 @@ mod tests {
             }
         }
 
-        /// Was told of index 4 twice as long ago as an entry takes to come, and has the entry of index 6.
+        /// Returns a peer that has entry 6, was last sent commit index 4, and receives entries frequently.
         async fn busy() -> Self {
             let mut peer = Self::new();
             for (previous, index, committed) in [(4, 5, 4), (5, 6, 4)] {
@@ -224,7 +225,7 @@ mod tests {
             self.next().await
         }
 
-        /// Whether nothing passes for a moment.
+        /// Returns whether no request passes within a millisecond.
         async fn holds(&mut self) -> bool {
             let moment = Duration::from_millis(1);
             timeout(moment, self.riding.next()).await.is_err()
@@ -252,7 +253,7 @@ mod tests {
         assert_eq!(peer.pass((6, Some(7), 6)).await, (6, Some(7), 4));
         assert_eq!(peer.next().await, (7, None, 6));
         assert!(before.elapsed() <= LINGER);
-        assert!(peer.holds().await, "nothing is told twice");
+        assert!(peer.holds().await, "nothing is sent twice");
         peer.ask((7, None, 7));
         assert!(peer.holds().await);
         drop(peer.asked);
@@ -286,7 +287,7 @@ mod tests {
         let told = (6, Some(7), 6);
         assert_eq!(peer.pass(told).await, told);
         peer.ask((7, None, 7));
-        assert!(peer.holds().await, "nobody waits for more");
+        assert!(peer.holds().await, "no request is waiting for more");
         assert!(before.elapsed() < LINGER);
     }
 }

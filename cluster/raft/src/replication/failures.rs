@@ -1,5 +1,4 @@
-//! Why a call to another node brought no answer, and what that means to openraft: whether it tries again at once, or
-//! waits. `client` and `snapshots` come before it, openraft after it.
+//! Maps failed calls to openraft's errors, which determine whether it retries immediately or backs off.
 
 use openraft::errors::{NetworkError, RPCError, Timeout, Unreachable};
 use openraft::network::RPCTypes;
@@ -9,21 +8,21 @@ use super::messages::Response;
 use crate::rpc::encoding::WireError;
 use crate::types::{Config, NodeId};
 
-/// Why a call to another node brought no answer.
+/// An error from a raft call to another node.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum CallError {
-    /// The bus did not bring one.
+    /// The bus request failed.
     #[error(transparent)]
     Bus(#[from] BusError),
-    /// It could not be read.
+    /// The response cannot be decoded.
     #[error(transparent)]
     Wire(#[from] WireError),
-    /// Not as many answers as questions.
-    #[error("{answered} answers came for {asked} requests")]
+    /// The number of responses differs from the number of requests.
+    #[error("received {answered} responses to {asked} requests")]
     Count {
-        /// Requests sent.
+        /// The number of requests.
         asked: usize,
-        /// Answers received.
+        /// The number of responses.
         answered: usize,
     },
     /// The task that sends for this peer has ended.
@@ -35,16 +34,16 @@ pub(super) fn network_error(reason: &str) -> RPCError<Config> {
     RPCError::Network(NetworkError::from_string(reason))
 }
 
-/// The peer lives, but its group does not: wait as for a peer that is away.
+/// Treats a live peer whose group is not running as unreachable, so that openraft backs off.
 pub(super) fn refused(response: &Response) -> RPCError<Config> {
     let reason = match response {
         Response::Failed(reason) => reason.as_str(),
-        _ => "the group does not run there",
+        _ => "the group is not running on that node",
     };
     RPCError::Unreachable(Unreachable::from_string(reason))
 }
 
-/// What a failed call means to openraft: whether to try again at once or to wait.
+/// Converts a failed call into openraft's error.
 pub(super) fn call_error(
     error: CallError,
     action: RPCTypes,
@@ -54,7 +53,7 @@ pub(super) fn call_error(
     match error {
         CallError::Bus(BusError::Deadline { deadline, .. }) => RPCError::Timeout(Timeout {
             action,
-            // These are for the message alone.
+            // The ids appear only in the error message.
             id: id.into(),
             target: target.into(),
             timeout: deadline,

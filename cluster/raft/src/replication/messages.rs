@@ -1,6 +1,4 @@
-//! What raft's messages between two nodes look like: the group, then the message. They come from `client` and go to
-//! `server`, and back. Guarantees: they do not change with openraft. Left to others: which subject carries what,
-//! deadlines, order.
+//! The wire format of raft messages between nodes. It is independent of openraft's types.
 
 use bytes::Bytes;
 use cluster::store::{GroupId, Pair};
@@ -17,8 +15,8 @@ use crate::types::{
     AppliedEntry, Entry, EntryData, LeaderId, LogId, NodeInfo, Payload, ReplicaId, Vote,
 };
 
-/// A replica of a group in one of its incarnations, on a node that the subject names: what is said to another
-/// incarnation, or to a replica that the node had before, is not heard.
+/// The address of a replica on a node: group, replica number and incarnation. Messages for another incarnation or an
+/// earlier replica are not delivered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ReplicaAddress {
     /// The group, and above `GROUP_BITS` the number of the replica.
@@ -30,7 +28,7 @@ const GROUP_BITS: u32 = 16;
 const _: () = assert!(cluster::limits::SHARDS_MAX < (1 << GROUP_BITS) - 1);
 
 impl ReplicaAddress {
-    /// A node's first replica of a group in that incarnation.
+    /// Returns the address of a node's first replica of `group` in `incarnation`.
     #[must_use]
     pub const fn new(group: GroupId, incarnation: Incarnation) -> Self {
         Self {
@@ -39,7 +37,7 @@ impl ReplicaAddress {
         }
     }
 
-    /// The replica with that number, in the same incarnation.
+    /// Returns the address of replica `number` in the same group and incarnation.
     #[must_use]
     pub const fn numbered(self, number: u16) -> Self {
         Self {
@@ -48,23 +46,23 @@ impl ReplicaAddress {
         }
     }
 
-    /// The group.
+    /// Returns the group.
     pub(crate) const fn group(self) -> GroupId {
         GroupId(self.group & ((1 << GROUP_BITS) - 1))
     }
 
-    /// Whether it is in a later incarnation than the first.
+    /// Returns whether the group is past its first incarnation.
     pub(crate) const fn is_reborn(self) -> bool {
         self.incarnation > 1
     }
 
-    /// The number of the replica.
+    /// Returns the replica number.
     pub(crate) const fn number(self) -> u16 {
         (self.group >> GROUP_BITS) as u16
     }
 }
 
-/// What an entry holds.
+/// The content of an entry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 enum WirePayload {
     Blank,
@@ -80,7 +78,7 @@ struct WireEntry {
 }
 
 impl WireEntry {
-    /// About how many bytes it has.
+    /// Returns the approximate encoded size.
     fn bytes(&self) -> usize {
         const AROUND: usize = 32;
         AROUND
@@ -131,7 +129,7 @@ pub struct WireAppend {
 }
 
 impl WireAppend {
-    /// From openraft's request.
+    /// Converts from openraft's request.
     pub fn new<C: RaftConfig>(request: AppendEntriesRequest<C>) -> Self {
         Self {
             vote: request.vote.into(),
@@ -141,10 +139,10 @@ impl WireAppend {
         }
     }
 
-    /// To openraft's request.
+    /// Converts to openraft's request.
     ///
     /// # Errors
-    /// `Malformed` for a membership that contradicts itself.
+    /// `Malformed` if a membership is invalid.
     pub fn into_request<C: RaftConfig>(self) -> Result<AppendEntriesRequest<C>, WireError> {
         let entries: Result<Vec<Entry>, WireError> =
             self.entries.into_iter().map(TryInto::try_into).collect();
@@ -157,7 +155,7 @@ impl WireAppend {
     }
 }
 
-/// A request for a vote, or for what a vote would be.
+/// A vote or pre-vote request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WireVoteRequest {
     vote: WireVote,
@@ -166,7 +164,7 @@ pub struct WireVoteRequest {
 }
 
 impl WireVoteRequest {
-    /// From openraft's request.
+    /// Converts from openraft's request.
     pub fn new<C: RaftConfig>(request: &VoteRequest<C>) -> Self {
         Self {
             vote: request.vote.into(),
@@ -175,17 +173,17 @@ impl WireVoteRequest {
         }
     }
 
-    /// The end of the candidate's log.
+    /// Returns the end of the candidate's log.
     pub(super) fn last(&self) -> Option<LogId> {
         self.last.map(Into::into)
     }
 
-    /// Whether the leader itself asked for this election.
+    /// Returns whether the election is a leadership transfer.
     pub(super) const fn is_transfer(&self) -> bool {
         self.is_transfer
     }
 
-    /// To openraft's request.
+    /// Converts to openraft's request.
     #[must_use]
     pub fn into_request<C: RaftConfig>(self) -> VoteRequest<C> {
         VoteRequest {
@@ -196,7 +194,7 @@ impl WireVoteRequest {
     }
 }
 
-/// The answer to a request for a vote.
+/// The response to a vote request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WireVoteResponse {
     vote: WireVote,
@@ -205,7 +203,7 @@ pub struct WireVoteResponse {
 }
 
 impl WireVoteResponse {
-    /// From openraft's response.
+    /// Converts from openraft's response.
     pub fn new<C: RaftConfig>(response: &VoteResponse<C>) -> Self {
         Self {
             vote: response.vote.into(),
@@ -214,7 +212,7 @@ impl WireVoteResponse {
         }
     }
 
-    /// To openraft's response.
+    /// Converts to openraft's response.
     #[must_use]
     pub fn into_response<C: RaftConfig>(self) -> VoteResponse<C> {
         VoteResponse {
@@ -225,7 +223,7 @@ impl WireVoteResponse {
     }
 }
 
-/// The order to stand for election now.
+/// A request to start an election immediately, for a leadership transfer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WireTransfer {
     from: WireVote,
@@ -234,7 +232,7 @@ pub struct WireTransfer {
 }
 
 impl WireTransfer {
-    /// From openraft's request.
+    /// Converts from openraft's request.
     pub fn new<C: RaftConfig>(request: &TransferLeaderRequest<C>) -> Self {
         Self {
             from: (*request.from_leader()).into(),
@@ -243,51 +241,51 @@ impl WireTransfer {
         }
     }
 
-    /// To openraft's request.
+    /// Converts to openraft's request.
     #[must_use]
     pub fn into_request<C: RaftConfig>(self) -> TransferLeaderRequest<C> {
         TransferLeaderRequest::new(self.from.into(), self.to, self.last.map(Into::into))
     }
 }
 
-/// A part of a snapshot; the last one asks for the installation.
+/// A chunk of a snapshot. The last one triggers the installation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WireChunk {
-    /// Tells this transfer from earlier ones of the same group.
+    /// The id of the transfer.
     pub transfer: u64,
-    /// Place of this chunk, from 0.
+    /// The position of this chunk, from 0.
     pub number: u32,
     /// The leader's vote.
     pub vote: WireVote,
-    /// The entry up to which the snapshot goes.
+    /// The last entry that the snapshot includes.
     pub last: Option<WireLogId>,
     /// The membership at that entry.
     pub membership: WireStoredMembership,
-    /// Keys ascend over all chunks.
+    /// Key-value pairs, in ascending order across all chunks.
     pub pairs: Vec<Pair>,
-    /// Whether nothing follows.
+    /// Whether this is the last chunk.
     pub is_last: bool,
 }
 
-/// What a node asks another about one group.
+/// A raft request for one group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Request {
-    /// Append, or only show that the leader is alive.
+    /// An append or a heartbeat.
     Append(WireAppend),
-    /// Grant a vote.
+    /// A vote request.
     Vote(WireVoteRequest),
-    /// Would a vote be granted?
+    /// A pre-vote request.
     PreVote(WireVoteRequest),
-    /// Take over the lead.
+    /// A leadership transfer.
     Transfer(WireTransfer),
-    /// Take a part of a snapshot.
+    /// A chunk of a snapshot.
     Chunk(WireChunk),
-    /// Take a piece of a request that is larger than a message.
+    /// A piece of a request that exceeds the message limit.
     Piece(Piece),
 }
 
 impl Request {
-    /// About how many bytes of entries it carries.
+    /// Returns the approximate size of the request's entries.
     pub(super) fn entry_bytes(&self) -> usize {
         match self {
             Self::Append(append) => append.entries.iter().map(WireEntry::bytes).sum(),
@@ -296,35 +294,36 @@ impl Request {
     }
 }
 
-/// The answer to a `Request`.
+/// The response to a `Request`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Response {
     /// The entries are flushed.
     Appended,
-    /// The entry before them is not there.
+    /// The preceding entry is missing.
     Conflict,
     /// A later leader is known.
     HigherVote(WireVote),
-    /// To a request for a vote.
+    /// The response to a vote request.
     Vote(WireVoteResponse),
-    /// Whether the hand-over was taken up, and why not.
+    /// The result of a leadership transfer.
     Transfer(Result<(), String>),
-    /// The chunk was taken; the installation, where it was the last, is done.
+    /// The chunk was accepted and, if it was the last, the snapshot is installed.
     Chunk(WireVote),
-    /// Chunks are missing: begin again.
+    /// Earlier chunks are missing, so the transfer must restart.
     Restart,
     /// The group does not run on that node.
     NoGroup,
     /// The group failed.
     Failed(String),
-    /// The piece was taken.
+    /// The piece was accepted.
     Part,
-    /// The entries are flushed, and somebody on that node waits for what they do.
+    /// The entries are flushed, and a request on that node is waiting for them to be applied.
     AppendedAwaited,
 }
 
 impl Response {
-    /// The answer to an append, of a node on which somebody waits for what entries do, or not.
+    /// Converts openraft's response to an append. `is_awaited` is whether a local request is waiting for entries to be
+    /// applied.
     pub fn appended<C: RaftConfig>(
         result: &openraft::raft::AppendEntriesResponse<C>,
         is_awaited: bool,
@@ -338,8 +337,8 @@ impl Response {
         }
     }
 
-    /// What it says to the sender of entries from after `previous` to `last`; `None` where it is
-    /// no answer to an append.
+    /// Converts to the result of appending the entries after `previous` up to `last`. Returns `None` if this is not a
+    /// response to an append.
     #[must_use]
     pub fn into_append_result<C: RaftConfig>(
         self,

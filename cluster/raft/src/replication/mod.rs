@@ -1,8 +1,7 @@
-//! Raft between nodes, over the bus. openraft's replication comes before it, the same module of the other node after
-//! it. Guarantees: every call ends within a deadline; votes and heartbeats, log entries, and snapshots travel on
-//! subjects (and connections) of their own; a chunk of a snapshot that is larger than a message of the bus, because
-//! one value is, travels in pieces. Left to others: what an answer means (openraft), delivery (a lost request is an
-//! error, and openraft sends again).
+//! Raft's network over the bus.
+//!
+//! Every call has a deadline, and openraft retries lost requests. Votes and heartbeats, log entries, and snapshots use
+//! separate subjects and connections. A snapshot chunk that exceeds the bus's message limit is sent in pieces.
 
 mod batching;
 mod begin;
@@ -41,44 +40,44 @@ use repairs::Repairs;
 pub use snapshots::OutgoingStatistics;
 use snapshots::{Incoming, Outgoing};
 
-/// How long raft's calls may take, and how much they carry.
+/// The timeouts and size limits of raft's network.
 #[derive(Debug, Clone)]
 pub struct NetworkTiming {
-    /// Deadline of one append of entries, the other node's flush included.
+    /// The timeout of an append, including the follower's flush.
     pub append_deadline: Duration,
-    /// Deadline of one message of heartbeats.
+    /// The timeout of a batch of heartbeats.
     pub heartbeat_deadline: Duration,
-    /// How long heartbeats to one node wait for each other.
+    /// How long heartbeats to one node wait to be batched.
     pub heartbeat_linger: Duration,
-    /// A leader that hears no quorum for so long does not say that it leads.
+    /// The time without a response from a quorum after which a leader stops sending heartbeats and entries.
     pub quorum_silence: Duration,
-    /// A leader that hears no quorum for so long leads no more, and lets the others elect at once. Longer than its
-    /// lease: until then it may be that only this process was held up.
+    /// The time without a response from a quorum after which a leader steps down and lets the others elect immediately.
+    /// It exceeds the lease, because a shorter silence may be a pause of this process.
     pub release_after: Duration,
-    /// How long the word of a commit waits for the next entry, where entries come that often: followers apply so much
-    /// later, unless somebody waits for it there.
+    /// The maximum delay of the commit index in a busy group. Followers apply that much later, unless a request is
+    /// waiting there.
     pub commit_linger: Duration,
-    /// Deadline of one chunk of a snapshot, the last one (its installation) included.
+    /// The timeout of one snapshot chunk. For the last chunk it includes the installation.
     pub chunk_deadline: Duration,
-    /// Appends to one peer of one group under way at a time.
+    /// The maximum number of appends in flight per group and peer.
     pub appends_in_flight: usize,
-    /// Messages with appends to one peer, of all groups, under way at a time.
+    /// The maximum number of append messages in flight per peer, across all groups.
     pub messages_in_flight: usize,
     /// Bytes of keys and values in one chunk.
     pub chunk_bytes: usize,
-    /// Snapshots that this node sends at a time; further ones wait their turn.
+    /// The maximum number of snapshots that this node sends concurrently.
     pub snapshots_at_a_time: usize,
-    /// Bytes of snapshots that this node sends in a second, over all of them, at most.
+    /// The total rate limit of outgoing snapshots.
     pub snapshot_bytes_per_second: u64,
-    /// Bytes of one received snapshot that are kept on disk until it is installed, at most.
+    /// The maximum size of an incoming snapshot.
     pub snapshot_bytes_max: u64,
-    /// Bytes that a received snapshot leaves free on its disk, and at least twice what the log keeps
-    /// free: the log is often on the same disk.
+    /// The free space that incoming snapshots must leave. It is at least twice the log's reserve, because both often
+    /// share a disk.
     pub spool_free_bytes_min: u64,
 }
 
-/// How long the answer of a silent node is waited for: longer than that of a heartbeat, since also a late one shows that
-/// it is there.
+/// The timeout of a probe. It is longer than that of a heartbeat, because even a late response shows that the node is
+/// alive.
 const KNOCK_DEADLINE: Duration = Duration::from_secs(1);
 
 /// A group on this node.
@@ -98,17 +97,17 @@ pub struct Network {
     hearing: Hearing,
     incoming: Mutex<BTreeMap<ReplicaAddress, Incoming>>,
     pieces: Pieces,
-    /// What stands beside the log.
+    /// The external payloads.
     pub(crate) payloads: Arc<Payloads>,
     /// Replicas of this node that are damaged or being repaired.
     pub(crate) repairs: Arc<Repairs>,
     outgoing: Outgoing,
-    /// Where snapshots are kept while they arrive.
+    /// The directory for incoming snapshots.
     spool_disk: Arc<dyn Disk>,
 }
 
 impl Network {
-    /// Raft's messages at that end of the bus. Nothing is received before `server::serve`.
+    /// Creates the network. It receives nothing until `server::serve` is called.
     #[must_use]
     pub fn new(
         endpoint: Arc<Endpoint>,
@@ -133,8 +132,7 @@ impl Network {
         })
     }
 
-    /// Hands requests for `group` to `raft` from now on, where its pledge allows. Whether its machine is watched goes
-    /// with the answers.
+    /// Routes requests for `group` to `raft` from now on, subject to the lease guard.
     pub(crate) fn attach(
         &self,
         group: ReplicaAddress,
@@ -146,8 +144,8 @@ impl Network {
         groups.insert(group, Member { raft, host, pledge });
     }
 
-    /// Answers requests for `group` with `NoGroup` from now on, unless a rebuilt replica with another host has taken
-    /// over the address.
+    /// Responds to requests for `group` with `NoGroup` from now on, unless a rebuilt replica with another host has
+    /// taken over the address.
     pub(crate) fn detach(&self, group: ReplicaAddress, host: &Arc<Host>) {
         let mut groups = self.groups.write().unwrap_or_else(PoisonError::into_inner);
         if groups
@@ -163,13 +161,13 @@ impl Network {
         drop(unfinished);
     }
 
-    /// Bytes that came so far of a snapshot of `group` that is being received.
+    /// Returns the bytes received so far of an incoming snapshot of `group`.
     pub(crate) fn receiving(&self, group: ReplicaAddress) -> Option<u64> {
         let incoming = self.incoming.lock().unwrap_or_else(PoisonError::into_inner);
         incoming.get(&group).map(Incoming::bytes)
     }
 
-    /// Snapshots that this node sends.
+    /// Returns the counts of outgoing snapshots.
     pub(crate) fn sending(&self) -> OutgoingStatistics {
         self.outgoing.counts()
     }
@@ -179,7 +177,7 @@ impl Network {
         groups.get(&group).cloned()
     }
 
-    /// The nodes of a group that runs here.
+    /// Returns the member nodes of a local group.
     fn nodes(&self, group: ReplicaAddress) -> BTreeSet<NodeId> {
         let Some(Member { raft, .. }) = self.member(group) else {
             return BTreeSet::new();
@@ -190,8 +188,7 @@ impl Network {
         membership.nodes().map(|(id, _)| id.node()).collect()
     }
 
-    /// Whether this node heard enough voters of `group` within that time, or lately where none is said, to say that it
-    /// leads it.
+    /// Returns whether a quorum of `group` responded within `within`, which defaults to `quorum_silence`.
     pub(crate) fn hears_quorum(&self, group: ReplicaAddress, within: Option<Duration>) -> bool {
         let Some(Member { raft, .. }) = self.member(group) else {
             return true;
@@ -203,14 +200,14 @@ impl Network {
             .hears_quorum(self.endpoint.local, voters, within)
     }
 
-    /// Asks a node whether it is there, in a way that says nothing of any group.
+    /// Probes a node with an empty message, which does not affect any group's election timer.
     fn knock(self: &Arc<Self>, node: NodeId) {
         let can_leave = self.endpoint.buses.control.state() == BusState::Connected;
         if self.hearing.may_knock(node, can_leave) {
             let network = Arc::clone(self);
             tokio::spawn(async move {
                 let asked = network.call(node, RaftChannel::Vote, &[], KNOCK_DEADLINE);
-                // An answer is noted where it comes.
+                // `send` records a successful response.
                 if let Err(CallError::Bus(BusError::NoResponders { .. })) = asked.await {
                     network.hearing.is_down(node);
                 }
@@ -218,7 +215,7 @@ impl Network {
         }
     }
 
-    /// A node is heard again: what it missed is sent at once, instead of after a pause or with the next heartbeat.
+    /// Resets the backoff for a node that is responding again, so that it catches up immediately.
     fn resume(&self, node: NodeId) {
         let groups = self.groups.read().unwrap_or_else(PoisonError::into_inner);
         let led: Vec<Raft> = groups
@@ -236,14 +233,14 @@ impl Network {
                 let trigger = raft.trigger();
                 let replicas = raft.voter_ids().chain(raft.learner_ids());
                 let there = replicas.filter(|replica| replica.node() == node);
-                // A group that has stopped meanwhile sends nothing.
+                // Errors mean that the group has stopped.
                 let _ = trigger.reset_backoff(there.collect::<Vec<_>>()).await;
                 let _ = trigger.heartbeat().await;
             }
         });
     }
 
-    /// Takes a piece; gives the request once it is whole, or what to answer before.
+    /// Accepts a piece. Returns the request once it is complete, and otherwise the response to send.
     fn take_piece(&self, piece: &pieces::Piece) -> Result<(ReplicaAddress, Request), Response> {
         match self.pieces.take(piece) {
             Taken::Part => Err(Response::Part),
@@ -251,13 +248,13 @@ impl Network {
             Taken::Whole(bytes) => {
                 let requests = encoding::decode::<Vec<(ReplicaAddress, Request)>>(&bytes);
                 let mut requests = requests.map_err(|error| Response::Failed(error.to_string()))?;
-                let none = || Response::Failed("a large message without a request".to_owned());
+                let none = || Response::Failed("a reassembled message contains no request".to_owned());
                 requests.pop().ok_or_else(none)
             }
         }
     }
 
-    /// What gathers the requests of one kind to one node.
+    /// Returns the batcher for one node and channel.
     fn gatherer(self: &Arc<Self>, target: NodeId, channel: RaftChannel) -> Gatherer {
         let mut all = self
             .gatherers
@@ -289,7 +286,7 @@ impl Network {
         }
     }
 
-    /// Sends requests to `target` and waits for the answers, as many and in the same order.
+    /// Sends requests to `target` and returns one response for each, in order.
     pub(crate) async fn call(
         &self,
         target: NodeId,

@@ -1,8 +1,8 @@
-//! What a replica had promised when its process ended: whoever answers a leader lets nobody else be elected while that
-//! leader's lease runs. A replica that starts does not know when it answered last, so it keeps the promise for a whole
-//! lease. `Group` makes it from the vote on disk; elections of this node and requests for votes (`server`) look
-//! at it. Guarantees: a leader that answers reads by its lease has no successor yet. Left to others: leases of replicas
-//! that run (openraft).
+//! Preserves a leader's lease across a follower's restart.
+//!
+//! A follower that acknowledges a leader must not help elect another during that leader's lease. After a restart it
+//! does not know when it last acknowledged, so it blocks elections for a full lease. A leader that serves reads from
+//! its lease therefore has no successor.
 
 use std::time::Duration;
 
@@ -10,24 +10,24 @@ use tokio::time::Instant;
 
 use crate::types::{ReplicaId, Vote};
 
-/// Until when a replica that has started votes for nobody.
+/// The time until which a restarted replica neither votes nor starts elections.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Pledge(Option<Instant>);
 
 impl Pledge {
-    /// Of the replica `own` with that vote on disk. Where the last leader that it heard is itself, it promised nobody
-    /// anything; where it voted and heard of no leader since, no lease ran then.
+    /// Creates the guard of replica `own` from its stored vote. It applies only if the vote is for an established
+    /// leader other than `own`.
     pub(crate) fn of(vote: Option<Vote>, own: ReplicaId, lease: Duration) -> Self {
         let is_bound = vote.is_some_and(|vote| vote.committed && vote.leader_id.node_id != own);
         Self(is_bound.then(|| Instant::now() + lease))
     }
 
-    /// Whether it still holds.
+    /// Returns whether the guard is still active.
     pub(crate) fn holds(self) -> bool {
         self.0.is_some_and(|until| Instant::now() < until)
     }
 
-    /// Waits until it is over.
+    /// Waits until the guard expires.
     pub(crate) async fn over(self) {
         if let Some(until) = self.0 {
             tokio::time::sleep_until(until).await;
@@ -49,7 +49,7 @@ mod tests {
         assert!(!of(Some(Vote::new(3, ReplicaId::from(2)))).holds());
         let bound = of(Some(Vote::new_committed(3, ReplicaId::from(2))));
         assert!(bound.holds());
-        // The node's earlier replica was another one.
+        // An earlier replica on this node counts as another leader.
         assert!(of(Some(Vote::new_committed(3, ReplicaId::new(1, 1)))).holds());
         let began = Instant::now();
         bound.over().await;

@@ -1,6 +1,6 @@
-//! Whom this node hears: when each other node answered it last. Raft's calls come before it, `client` after it.
-//! Guarantees: an answer counts when it comes, however long it took, so a slow network silences nobody. Left to
-//! others: what a leader does that hears no quorum (`client`).
+//! Tracks when each node last responded to a raft call.
+//!
+//! A response counts from its arrival, however long it took, so a slow network does not make nodes appear silent.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -10,17 +10,16 @@ use tokio::time::Instant;
 
 use crate::types::{NodeId, ReplicaId};
 
-/// Between two questions to a silent node whether it is there. All groups that this node leads share them.
+/// The interval between probes of a silent node, shared by all groups.
 const KNOCK_EVERY: Duration = Duration::from_millis(25);
 
-/// Questions that a lost node leaves without an answer, over at least four thirds of the time after which it is
-/// silent. A process that was held up itself, as by other work on its machine, has the answers in its queue and has
-/// asked once.
+/// The number of unanswered probes, over at least 4/3 of the silence threshold, after which a node is lost. A process
+/// that was merely paused has probed only once and has the responses queued.
 const LOST_KNOCKS: u32 = 4;
 
-/// What is known of the other nodes.
+/// The liveness of other nodes.
 pub(super) struct Hearing {
-    /// A node that answered nothing for so long is silent.
+    /// The time without a response after which a node is silent.
     silence: Duration,
     others: Mutex<BTreeMap<NodeId, Other>>,
 }
@@ -29,7 +28,7 @@ pub(super) struct Hearing {
 struct Other {
     answered: Option<Instant>,
     knocked: Option<Instant>,
-    /// Questions since its last answer, and the first of them.
+    /// The number of probes since the node's last response.
     knocks: u32,
     first_knock: Option<Instant>,
 }
@@ -53,7 +52,7 @@ impl Hearing {
         }
     }
 
-    /// A node has answered. True where it was not heard before.
+    /// Records a response from `node`. Returns true if the node was silent before.
     pub(super) fn answered(&self, node: NodeId) -> bool {
         let mut others = self.others();
         let other = others.entry(node).or_default();
@@ -63,8 +62,8 @@ impl Hearing {
         !was_heard
     }
 
-    /// Whether a majority of each of these sets of voters was heard within that time, or lately where none is said;
-    /// `local` hears itself.
+    /// Returns whether a majority of each voter set responded within `within`, which defaults to the silence threshold.
+    /// `local` always counts.
     pub(super) fn hears_quorum(
         &self,
         local: NodeId,
@@ -84,8 +83,8 @@ impl Hearing {
         sets.iter().all(has_majority)
     }
 
-    /// Whether it is time to ask a node again whether it is there; the caller does. Questions that cannot leave this
-    /// node say nothing of the other one.
+    /// Returns whether a probe of `node` is due, and counts it. Probes that cannot leave this node are not held against
+    /// the other.
     pub(super) fn may_knock(&self, node: NodeId, can_leave: bool) -> bool {
         let mut others = self.others();
         let other = others.entry(node).or_default();
@@ -102,14 +101,14 @@ impl Hearing {
         is_time
     }
 
-    /// Nobody listens at that node: questions without an answer say nothing of the way to it.
+    /// Records that `node` has no subscription. Unanswered probes then do not indicate a network fault.
     pub(super) fn is_down(&self, node: NodeId) {
         if let Some(other) = self.others().get_mut(&node) {
             other.forget_knocks();
         }
     }
 
-    /// Whether a node left so many questions without an answer that it is not this process which was held up.
+    /// Returns whether `node` has missed so many probes that a pause of this process cannot explain it.
     pub(super) fn is_lost(&self, node: NodeId) -> bool {
         let others = self.others();
         let other = others.get(&node);
@@ -143,7 +142,7 @@ mod tests {
         let hearing = Hearing::new(SILENCE);
         let voters = [voters([1, 2, 3])];
         assert!(!hearing.hears_quorum(1, &voters, None));
-        assert!(hearing.answered(2), "it was not heard before");
+        assert!(hearing.answered(2), "it was silent before");
         assert!(hearing.hears_quorum(1, &voters, None));
         later(100).await;
         assert!(!hearing.answered(2));
@@ -190,6 +189,6 @@ mod tests {
         }
         assert!(hearing.is_lost(2));
         hearing.is_down(2);
-        assert!(!hearing.is_lost(2), "nobody is there to elect");
+        assert!(!hearing.is_lost(2), "a stopped node cannot elect");
     }
 }

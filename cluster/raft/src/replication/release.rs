@@ -1,7 +1,7 @@
-//! Lets the other voters elect at once, where this node leads a group and hears none of them any more: they may hear it
-//! still, and hold on to it. A leader that falls silent (`client`) comes before it, the election of the others after it.
-//! Guarantees: this node no longer leads in that term when the first of them is told, so that none of its leases is
-//! relied on that they do not keep. Left to others: when a node is lost (`quorum`).
+//! Steps down when a leader receives no responses, and lets its followers elect immediately.
+//!
+//! Under a one-way partition the followers may still receive the leader's messages and would wait for it. The leader
+//! steps down before it releases them, so it never relies on a lease that they no longer honour.
 
 use std::sync::Arc;
 
@@ -15,8 +15,7 @@ use crate::state_machine::host::Raft;
 use crate::types::{Config, ReplicaId, Vote};
 
 impl Network {
-    /// Gives the lead of `group` up where `lost` is away, and no quorum was heard for long; not where it may be that
-    /// only this process was held up.
+    /// Steps down from `group` if the node of `lost` is lost and no quorum has responded for `release_after`.
     pub(super) fn release(self: &Arc<Self>, group: ReplicaAddress, lost: ReplicaId, vote: Vote) {
         let release_after = Some(self.timing.release_after);
         if !self.hearing.is_lost(lost.node()) || self.hears_quorum(group, release_after) {
@@ -33,23 +32,23 @@ impl Network {
                 .filter(|voter| voter.node() != self.endpoint.local)
                 .collect()
         };
-        // Not all groups go to the same node.
+        // Spread the groups over the voters.
         let chosen = group.group().0 as usize % voters.len().max(1);
         let Some(successor) = voters.get(chosen).copied() else {
             return;
         };
         let network = Arc::clone(self);
-        // The client that asks for it ends with the lead.
+        // Spawn a task, because the calling client is dropped when leadership ends.
         tokio::spawn(async move {
             if step_down(&raft, vote, successor).await {
-                tracing::info!(group = %group.group(), %successor, "this node hears no quorum and leads no more");
+                tracing::info!(group = %group.group(), %successor, "this node lost contact with its quorum and stepped down");
                 network.tell(group, &voters, vote, successor).await;
             }
         });
     }
 
-    /// Tells voters that they need not wait for the leader of `vote`. Those that do not hear it elect later by
-    /// themselves.
+    /// Notifies the voters that they need not wait for the leader of `vote`. Those that miss it elect after their
+    /// timeout.
     async fn tell(
         &self,
         group: ReplicaAddress,
@@ -66,7 +65,7 @@ impl Network {
             )];
             let deadline = self.timing.heartbeat_deadline;
             async move {
-                // Most do not answer: that is why they are told.
+                // Errors are expected, because these nodes are not responding.
                 let _ = self
                     .call(voter.node(), RaftChannel::Vote, &requests, deadline)
                     .await;
@@ -76,8 +75,8 @@ impl Network {
     }
 }
 
-/// Has the leader of `vote` vote for its successor in the next term, as if that one had asked: so it leads no more, and
-/// votes in no other way than that request would have had it vote. True where it did.
+/// Makes the leader of `vote` step down by voting for `successor` in the next term, exactly as if it had requested the
+/// vote. Returns whether the vote was granted.
 async fn step_down(raft: &Raft, vote: Vote, successor: ReplicaId) -> bool {
     if !raft.is_leader() || raft.server_metrics().borrow_watched().vote != vote {
         return false;
@@ -92,11 +91,11 @@ async fn step_down(raft: &Raft, vote: Vote, successor: ReplicaId) -> bool {
     voted.is_ok_and(|response| response.vote_granted)
 }
 
-/// The vote that a replica whose vote is `own` should adopt from the `answer` of `peer`.
+/// Returns the vote that a replica whose vote is `own` should adopt from the `answer` of `peer`.
 ///
-/// After [`step_down`], a peer holds a vote for a successor that never requested it. If that successor is itself a stale
-/// leader or candidate, openraft would adopt the vote as its own candidacy and keep its role of the earlier term. A
-/// vote for the peer in the same term makes it a follower instead.
+/// After [`step_down`], a peer holds a vote for a successor that never requested it. If that successor is itself a
+/// stale leader or candidate, openraft would adopt the vote as its own candidacy and keep its role of the earlier term.
+/// A vote for the peer in the same term makes it a follower instead.
 pub(super) fn without_unrequested_vote(own: Vote, answer: Vote, peer: ReplicaId) -> Vote {
     let (own, named) = (own.leader_id, answer.leader_id);
     match named.node_id == own.node_id && named.term > own.term {

@@ -26,7 +26,7 @@ pub(super) const LOG_REVERTED: &str = "E-log-reverted";
 
 const FILE: &str = "repairs";
 const KIND: &str = "replica";
-/// How long a finished repair is still reported. Most take less than a second, so nobody would see them otherwise.
+/// How long a finished repair is still reported. Most take less than a second and would otherwise go unnoticed.
 const REPORTED_FOR: Duration = Duration::from_secs(60 * 60);
 /// The shortest time between two rebuilds of a replica, so that a failing disk does not keep its leader busy.
 const REBUILD_BACKOFF: Duration = Duration::from_secs(10);
@@ -66,7 +66,7 @@ struct State {
     finished: BTreeMap<GroupId, (Instant, String)>,
     /// Groups whose state is older than the start of their log.
     stale: BTreeMap<GroupId, String>,
-    /// Why groups did not open.
+    /// The errors of groups that failed to open.
     open_errors: BTreeMap<GroupId, String>,
     reversions: u64,
     rebuilds: u64,
@@ -123,12 +123,12 @@ impl Repairs {
         Ok(())
     }
 
-    /// Whether the replica is being repaired.
+    /// Returns whether the replica is being repaired.
     pub(crate) fn is_running(&self, replica: ReplicaAddress) -> bool {
         self.state().of(replica).is_some()
     }
 
-    /// Whether the replica may vote for a candidate whose log ends at `last`.
+    /// Returns whether the replica may vote for a candidate whose log ends at `last`.
     pub(super) fn allows_vote(&self, replica: ReplicaAddress, last: Option<LogId>) -> bool {
         let state = self.state();
         state.of(replica).is_none_or(|one| last >= one.through())
@@ -158,7 +158,7 @@ impl Repairs {
         );
         let repair = Repair {
             replica,
-            // It may have acknowledged more to earlier leaders, and whatever counted is committed.
+            // It may have acknowledged more to earlier leaders; any such entry that mattered is committed.
             through: acknowledged.max(committed).map(Into::into),
             discard: None,
             cause,
@@ -169,7 +169,7 @@ impl Repairs {
             code = LOG_REVERTED,
             group = group_name(group),
             index,
-            "this replica has lost entries that it had acknowledged; it is rebuilt from the leader"
+            "this replica has lost entries that it had acknowledged; rebuilding it from the leader"
         );
         Ok(())
     }
@@ -187,7 +187,7 @@ impl Repairs {
             // The log may be gone already, and the vote with it.
             return Ok(());
         }
-        tracing::warn!(group = group_name(group), %cause, "a damaged replica is rebuilt from the leader");
+        tracing::warn!(group = group_name(group), %cause, "rebuilding a damaged replica from the leader");
         let repair = Repair {
             replica,
             through: last.max(known.and_then(Repair::through)).map(Into::into),
@@ -201,7 +201,7 @@ impl Repairs {
         Ok(())
     }
 
-    /// The data to keep, if the replica still has to discard its state and its log.
+    /// Returns the data to keep, if the replica still has to discard its state and its log.
     pub(crate) fn pending_discard(&self, replica: ReplicaAddress) -> Option<Discard> {
         self.state().of(replica)?.discard
     }
@@ -223,7 +223,7 @@ impl Repairs {
         self.save(&mut state, replica.group(), repair)
     }
 
-    /// Takes note that the replica has flushed the leader's log up to `last`. Returns whether that ends a repair.
+    /// Records that the replica has flushed the leader's log up to `last`. Returns whether that ends a repair.
     pub(super) fn advance(&self, replica: ReplicaAddress, last: Option<LogId>) -> bool {
         let (mut state, group) = (self.state(), replica.group());
         let is_complete = |repair: &&Repair| repair.discard.is_none() && last >= repair.through();
@@ -234,12 +234,12 @@ impl Repairs {
             tracing::error!(group = group_name(group), %error, "cannot record the end of a repair");
             return false;
         }
-        tracing::info!(group = group_name(group), "the replica is rebuilt");
+        tracing::info!(group = group_name(group), "replica rebuilt");
         state.finished.insert(group, (Instant::now(), repair.cause));
         true
     }
 
-    /// Forgets the problems of a group whose replica this node has given up or replaced, unless it is `kept`.
+    /// Clears the problems of a group whose replica was removed or replaced. A repair of the replica `kept` continues.
     pub(crate) fn forget(&self, group: GroupId, kept: Option<ReplicaAddress>) {
         let mut state = self.state();
         state.stale.remove(&group);
@@ -257,12 +257,12 @@ impl Repairs {
         self.state().stale.insert(group, reason);
     }
 
-    /// Records why a group did not open.
+    /// Records the error of a group that failed to open.
     pub(crate) fn note_open_error(&self, group: GroupId, reason: String) {
         self.state().open_errors.insert(group, reason);
     }
 
-    /// Why the state of a group is unusable, if it is.
+    /// Returns the reason why a group's state is unusable, if it is.
     pub(crate) fn damage(&self, group: GroupId) -> Option<String> {
         match self.stores.damage(group) {
             Some(reason) => Some(format!("E-store-corrupt: {reason}")),
@@ -270,14 +270,14 @@ impl Repairs {
         }
     }
 
-    /// Whether the last repair of a group was too recent to start another.
+    /// Returns whether the last repair of a group was too recent to start another.
     pub(crate) fn is_backing_off(&self, group: GroupId) -> bool {
         let state = self.state();
         let last = state.finished.get(&group);
         last.is_some_and(|(at, _)| at.elapsed() < REBUILD_BACKOFF)
     }
 
-    /// Those of `groups` whose replica here is damaged or being repaired.
+    /// Returns those of `groups` whose local replica is damaged or being repaired.
     pub(crate) fn damaged(&self, groups: &[GroupId]) -> BTreeSet<GroupId> {
         let is_damaged = |group: &GroupId| {
             self.damage(*group).is_some() || self.state().running.contains_key(group)
@@ -285,7 +285,7 @@ impl Repairs {
         groups.iter().copied().filter(is_damaged).collect()
     }
 
-    /// The problem of a group's replica, if it has or recently had one.
+    /// Returns the current or recent problem of a group's replica.
     pub(crate) fn problem(&self, group: GroupId) -> Option<Problem> {
         let damage = self.damage(group);
         let state = self.state();
@@ -296,7 +296,7 @@ impl Repairs {
             return Some(Problem::error(KIND, text("is damaged", &cause)));
         }
         if let Some(cause) = state.open_errors.get(&group) {
-            return Some(Problem::error(KIND, text("does not open", cause)));
+            return Some(Problem::error(KIND, text("cannot be opened", cause)));
         }
         if let Some(Repair { cause, .. }) = state.running.get(&group) {
             return Some(Problem::error(KIND, text("is being rebuilt", cause)));

@@ -1,7 +1,6 @@
-//! Takes raft's requests from the bus and hands them to the groups. `client` of another node comes
-//! before it, openraft's core after it. Guarantees: requests of one sender reach a group's core in
-//! the order of arrival, without waiting for each other's answers; every request is answered.
-//! Left to others: votes, terms, conflicts (openraft).
+//! Receives raft requests from the bus and dispatches them to the groups.
+//!
+//! A sender's requests reach a group's core in arrival order, without waiting for each other's responses.
 
 use std::sync::Arc;
 
@@ -20,7 +19,7 @@ use crate::types::{Config, Reference};
 /// Messages of one channel taken from the bus at a time.
 const BATCH: usize = 256;
 
-/// The tasks that receive; they stop when this is dropped.
+/// The receiving tasks, which are aborted on drop.
 pub struct Server {
     tasks: Vec<JoinHandle<()>>,
 }
@@ -33,10 +32,10 @@ impl Drop for Server {
     }
 }
 
-/// Starts to receive raft's requests to this node.
+/// Starts receiving raft requests for this node.
 ///
 /// # Errors
-/// Where the bus refuses a subscription.
+/// Fails if the bus rejects a subscription.
 pub async fn serve(network: &Arc<Network>) -> Result<Server, BusError> {
     let mut tasks = Vec::new();
     let channels = [
@@ -67,12 +66,12 @@ async fn receive(network: Arc<Network>, channel: RaftChannel, mut subscription: 
     }
 }
 
-/// Starts every request of a message in order, and leaves waiting for the answers to a task.
+/// Starts the requests of a message in order, and spawns a task to wait for their responses.
 async fn take(network: &Arc<Network>, channel: RaftChannel, message: BusMessage) {
     let requests: Vec<(ReplicaAddress, Request)> = match encoding::decode(&message.payload) {
         Ok(requests) => requests,
         Err(error) => {
-            tracing::warn!(subject = %message.subject, %error, "a raft request was not read");
+            tracing::warn!(subject = %message.subject, %error, "failed to decode a raft request");
             return;
         }
     };
@@ -101,18 +100,18 @@ async fn answer(
     let payload = encoding::encode(&responses);
     let bus = network.bus(channel);
     if let Err(error) = bus.respond(&message, Headers::default(), payload).await {
-        tracing::debug!(%error, "a raft answer was not sent");
+        tracing::debug!(%error, "failed to send a raft response");
     }
 }
 
-/// A request that its group's core has, or that is answered already.
+/// A request that is queued at its group's core or already complete.
 enum Started {
     Done(Response),
     Waiting(Begun<Response>),
 }
 
 impl Started {
-    /// The request is in the core's queue after this, which keeps the order.
+    /// Enqueues the request at the group's core before returning, which preserves the order.
     async fn new(
         network: &Arc<Network>,
         channel: RaftChannel,
@@ -178,21 +177,21 @@ async fn handle(
             Ok((whole, Request::Chunk(chunk))) if whole == group => {
                 super::snapshots::receive(&network, group, &raft, chunk).await
             }
-            Ok(_) => Response::Failed("only a chunk of a snapshot comes in pieces".to_owned()),
+            Ok(_) => Response::Failed("only snapshot chunks may be sent in pieces".to_owned()),
             Err(response) => response,
         },
     }
 }
 
-/// For a replica that may not vote yet, as one whose leader's lease runs.
+/// Rejects a vote request on behalf of a replica that may not vote yet.
 fn refuse_vote(raft: &Raft) -> Response {
     let vote = raft.server_metrics().borrow_watched().vote;
     let refused = VoteResponse::<Config>::new(vote, None, false);
     Response::Vote(WireVoteResponse::new(&refused))
 }
 
-/// Entries come behind what they name. Where that is gone again the sender begins anew, so that this node's log names
-/// nothing that it never had.
+/// Appends entries. If one of their payloads is missing, the append fails and the sender retries, so the log never
+/// refers to a payload that this node did not have.
 async fn take_entries(
     network: &Network,
     (channel, replica): (RaftChannel, ReplicaAddress),
@@ -202,7 +201,7 @@ async fn take_entries(
 ) -> Response {
     let named = request.entries.iter().filter_map(Reference::of_entry);
     let Some(_claims) = network.payloads.store.claim(named) else {
-        return Response::Failed("E-payload-missing: an entry came without its payload".to_owned());
+        return Response::Failed("E-payload-missing: an entry arrived without its payload".to_owned());
     };
     let (previous, committed) = (request.prev_log_id, request.leader_commit);
     let last = request.entries.last().map(|entry| entry.log_id);
@@ -212,8 +211,8 @@ async fn take_entries(
     };
     let repairs = &network.repairs;
     match response {
-        // Only heartbeats use this channel, and a heartbeat names the last entry that this replica acknowledged. The
-        // leader forgets that entry when it receives the conflict, so the replica has to record it first.
+        // Only heartbeats use this channel, and a heartbeat refers to the last entry that this replica acknowledged.
+        // The leader discards that position when it receives the conflict, so the replica must record it first.
         Response::Conflict if channel == RaftChannel::Vote => {
             if let Err(error) = repairs.begin_after_reversion(replica, previous, committed) {
                 return Response::Failed(error.to_string());

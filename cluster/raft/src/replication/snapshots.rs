@@ -1,8 +1,7 @@
-//! Sends a snapshot in chunks and puts it together at the other end. openraft comes before and
-//! after it. Guarantees: a chunk is taken once and in order; a new transfer of a group replaces an
-//! unfinished one; nothing is installed before all of it is there; neither end has more than a chunk
-//! in memory; the rate of sending is bounded. Left to others: what is in a snapshot
-//! (`state_machine`), where it is kept meanwhile (`spool`).
+//! Sends a snapshot in chunks and reassembles it on the receiver's disk.
+//!
+//! Chunks are accepted once and in order, and a new transfer replaces an unfinished one. Only a complete snapshot is
+//! installed. Each side holds one chunk in memory, and sending is rate-limited.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -23,7 +22,7 @@ use crate::state_machine::host::{Raft, Snapshot, SnapshotData, SnapshotMeta};
 use crate::state_machine::spool::Spool;
 use crate::types::{Config, NodeId, Vote};
 
-/// Tells the transfers of this process apart.
+/// The source of transfer ids.
 static TRANSFERS: AtomicU64 = AtomicU64::new(1);
 
 /// A snapshot that is being received.
@@ -41,24 +40,23 @@ impl Incoming {
     }
 }
 
-/// Snapshots that a node sends to others.
+/// Counts of a node's outgoing snapshots.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct OutgoingStatistics {
-    /// Under way now.
+    /// Snapshots being sent.
     pub sending: u64,
-    /// Waiting for their turn now.
+    /// Snapshots waiting for a slot.
     pub waiting: u64,
-    /// Those that had to wait for it since the node started.
+    /// Snapshots that have had to wait since the node started.
     pub waited: u64,
 }
 
-/// What all snapshots that a node sends share: few at a time, and one rate. A node that was away for long
-/// needs one of every shard at once; the others must not notice.
+/// The concurrency and rate limits of a node's outgoing snapshots. A node that returns after a long absence needs a
+/// snapshot of every shard, which must not slow down the others.
 pub(super) struct Outgoing {
     places: Semaphore,
     waiting: AtomicU64,
     under_way: AtomicU64,
-    /// Those that found no place at once, so far.
     waited: AtomicU64,
     bytes_per_second: u64,
     /// When the next chunk may go.
@@ -77,7 +75,7 @@ impl Outgoing {
         }
     }
 
-    /// A place, until it is dropped. It is counted for less long than it is held.
+    /// Waits for a slot. The counter guard comes first, so that it is dropped before the permit.
     async fn place(&self) -> (Counted<'_>, SemaphorePermit<'_>) {
         if self.places.available_permits() == 0 {
             self.waited.fetch_add(1, Ordering::Relaxed);
@@ -85,11 +83,11 @@ impl Outgoing {
         let waiting = Counted::new(&self.waiting);
         let place = self.places.acquire().await;
         drop(waiting);
-        let place = place.expect("the places of a network are never closed");
+        let place = place.expect("the semaphore is never closed");
         (Counted::new(&self.under_way), place)
     }
 
-    /// Waits until as many bytes more may have been sent.
+    /// Waits until the rate limit allows `bytes` more.
     async fn keep_to_rate(&self, bytes: u64) {
         let takes = Duration::from_micros(bytes.saturating_mul(1_000_000) / self.bytes_per_second);
         let due = {
@@ -112,7 +110,7 @@ impl Outgoing {
     }
 }
 
-/// One more, until it is dropped.
+/// Increments a counter until it is dropped.
 struct Counted<'a>(&'a AtomicU64);
 
 impl<'a> Counted<'a> {
@@ -128,7 +126,7 @@ impl Drop for Counted<'_> {
     }
 }
 
-/// Sends `snapshot` and waits until it is installed. Gives the vote of the other node.
+/// Sends `snapshot`, waits until it is installed, and returns the receiver's vote.
 pub(super) async fn send(
     network: &Network,
     group: ReplicaAddress,
@@ -138,7 +136,7 @@ pub(super) async fn send(
 ) -> Result<Vote, RPCError<Config>> {
     let Snapshot { meta, snapshot } = snapshot;
     let SnapshotData::View(view) = snapshot else {
-        return Err(network_error("a received snapshot is not sent on"));
+        return Err(network_error("a received snapshot cannot be forwarded"));
     };
     let transfer = TRANSFERS.fetch_add(1, Ordering::Relaxed) ^ (network.endpoint.local << 32);
     let _place = network.outgoing.place().await;
@@ -163,10 +161,10 @@ pub(super) async fn send(
         }
         network.outgoing.keep_to_rate(chunk_bytes).await;
     }
-    Err(network_error("a snapshot of too many chunks"))
+    Err(network_error("the snapshot has too many chunks"))
 }
 
-/// Reads a page away from the runtime's threads: it may read from a disk.
+/// Reads a page on a blocking thread.
 async fn page(
     view: Arc<dyn StoreView>,
     after: Option<bytes::Bytes>,
@@ -202,7 +200,7 @@ async fn send_chunk(
     let response = result.map_err(failed)?.into_iter().next();
     match response {
         Some(Response::Chunk(vote)) => Ok(vote.into()),
-        Some(Response::Restart) => Err(network_error("the other node lost earlier chunks")),
+        Some(Response::Restart) => Err(network_error("the receiver lost earlier chunks")),
         Some(response) => Err(refused(&response)),
         None => Err(failed(CallError::Closed)),
     }
@@ -215,7 +213,7 @@ fn bytes_of(pairs: &[Pair]) -> usize {
         .sum()
 }
 
-/// Takes a chunk; installs the snapshot where it was the last one.
+/// Stores a chunk, and installs the snapshot after the last one.
 pub(super) async fn receive(
     network: &Network,
     group: ReplicaAddress,
@@ -253,7 +251,7 @@ fn failed(error: &impl std::fmt::Display) -> Response {
     Response::Failed(error.to_string())
 }
 
-/// Keeps a chunk. Gives what there is of the snapshot with it.
+/// Appends a chunk to its transfer's spool and returns the transfer.
 async fn store(
     network: &Network,
     group: ReplicaAddress,
@@ -264,7 +262,7 @@ async fn store(
     incoming.bytes += bytes_of(&chunk.pairs) as u64;
     let bytes_max = network.timing.snapshot_bytes_max;
     if incoming.bytes > bytes_max {
-        let reason = format!("a snapshot of more than {bytes_max} bytes is not taken");
+        let reason = format!("the snapshot exceeds the limit of {bytes_max} bytes");
         return Err(Response::Failed(reason));
     }
     let kept = blocking::run(move || {
@@ -273,13 +271,13 @@ async fn store(
     });
     match kept.await {
         Ok(Ok(incoming)) => Ok(incoming),
-        Ok(Err(error)) => Err(failed(&format!("a snapshot cannot be kept: {error}"))),
+        Ok(Err(error)) => Err(failed(&format!("cannot store the snapshot: {error}"))),
         Err(error) => Err(failed(&error)),
     }
 }
 
-/// What a chunk belongs to; nothing where chunks before it are missing. While it is written it is
-/// out of the book, so that nobody waits for a lock.
+/// Removes and returns a chunk's transfer, so that no lock is held during the write. Returns `None` if earlier chunks
+/// are missing.
 fn take_out(network: &Network, group: ReplicaAddress, chunk: &WireChunk) -> Option<Incoming> {
     let mut all = network
         .incoming
@@ -301,7 +299,7 @@ fn take_out(network: &Network, group: ReplicaAddress, chunk: &WireChunk) -> Opti
     known.filter(|one| one.transfer == chunk.transfer && one.next == chunk.number)
 }
 
-/// Where a later transfer has begun meanwhile, this one is given up.
+/// Puts a transfer back, unless a later one has started meanwhile.
 fn put_back(network: &Network, group: ReplicaAddress, incoming: Incoming) {
     if network.member(group).is_none() {
         return;

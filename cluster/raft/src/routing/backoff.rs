@@ -1,6 +1,6 @@
-//! How the leader of a group is looked for: whom to ask next, how long a try may take, when to rest and when to give up.
-//! Guarantees: a search ends by its deadline; a try that may have taken effect is not forgotten, whatever others say
-//! later. Left to others: asking.
+//! The retry policy for requests to a group's leader: the next target, the timeout of each attempt, and the backoff.
+//!
+//! A search ends by its deadline. If an attempt may have taken effect, the final error reports an unknown outcome.
 
 use std::time::Duration;
 
@@ -14,13 +14,13 @@ use crate::types::NodeId;
 /// A search for a leader, until a deadline.
 pub(super) struct Search {
     end: Instant,
-    /// How much longer a try may take, for what is large.
+    /// The extra time per attempt for a large request.
     patience: Duration,
     pub(super) tries: usize,
-    /// A hint was followed at once.
+    /// Whether a hint has already been followed without a pause.
     followed: bool,
     hint: Option<NodeId>,
-    // A try that may have taken effect: no later refusal can take that back.
+    // The error of an attempt that may have taken effect. A later rejection does not override it.
     unknown: Option<ProposeError>,
 }
 
@@ -29,7 +29,7 @@ impl Search {
         Self::for_bytes(deadline, 0)
     }
 
-    /// For a request of that size.
+    /// Creates a search for a request of `bytes` bytes.
     pub(super) fn for_bytes(deadline: Duration, bytes: usize) -> Self {
         let patience = pieces::patience(bytes);
         Self {
@@ -42,13 +42,13 @@ impl Search {
         }
     }
 
-    /// Whether nobody was tried yet.
+    /// Returns whether no attempt has been made.
     pub(super) const fn is_new(&self) -> bool {
         self.tries == 0
     }
 
-    /// Whom to try: who another node named, else who is known, and on every third try any node
-    /// that may know more.
+    /// Returns the next target: a hinted node, or else the known leader. Every third attempt goes to another node that
+    /// may know more.
     pub(super) fn target(&mut self, leader: Option<NodeId>, others: &[NodeId]) -> Option<NodeId> {
         let other = || others.get((self.tries / 3) % others.len().max(1)).copied();
         let target = match self.hint.take() {
@@ -60,8 +60,8 @@ impl Search {
         target
     }
 
-    /// How long one try may take: short at first, because a lost message is the likely reason for
-    /// silence, and longer each time, because a slow node is the other.
+    /// Returns the timeout of an attempt. It starts short, because a lost message is the likeliest cause of silence,
+    /// and doubles in case the node is slow.
     pub(super) fn wait(&self, limits: &ClusterLimits) -> Duration {
         let left = self.end.saturating_duration_since(Instant::now());
         let doublings = self.tries.saturating_sub(1).min(8) as u32;
@@ -69,7 +69,7 @@ impl Search {
         left.min(Duration::from_millis(wait_ms.min(limits.request_ms)) + self.patience)
     }
 
-    /// The result where the search is over; else nothing, after a pause.
+    /// Returns the final result if the search is over. Otherwise backs off and returns `None`.
     pub(super) async fn judge<T>(
         &mut self,
         tried: Result<T, ProposeError>,
@@ -88,7 +88,7 @@ impl Search {
             | ProposeError::Behind { retry_after_ms, .. } => *retry_after_ms,
             _ => limits.submit_retry_ms,
         });
-        // Only another try can tell what became of one that was not answered.
+        // Only another attempt can resolve an earlier unknown outcome.
         let is_refused = error.is_unsent() && self.unknown.is_none();
         let is_over = is_refused || Instant::now() + pause >= self.end;
         match &error {
@@ -97,7 +97,7 @@ impl Search {
             _ if is_over => return Some(Err(self.unknown.take().unwrap_or(error))),
             _ => {}
         }
-        // A first hint is followed at once; the next may be the same again, without end.
+        // Follow only the first hint immediately, because stale hints can form a loop.
         let follows = named.is_some() && !std::mem::replace(&mut self.followed, true);
         if !follows {
             tokio::time::sleep(pause).await;

@@ -1,7 +1,7 @@
-//! Brings proposals and reads to the node that can serve them. Gateways and channel pumps come before
-//! it; the local proposer, or `rpc` to the leader's node, after it. Guarantees: `submit` ends by
-//! its deadline; it may send a command more than once, so it is for commands that are known by a
-//! sequence of their own. Left to others: that sequence, and what a client is told.
+//! Routes proposals and reads to the node that can serve them.
+//!
+//! `submit` ends by its deadline and may send a command more than once, so commands must be idempotent or carry a
+//! sequence number.
 
 mod backoff;
 mod removal;
@@ -29,27 +29,27 @@ use crate::types::{NodeId, ReplicaId, group_of};
 use backoff::Search;
 pub use removal::REMOVED;
 
-/// Finds leaders and hands requests to them.
+/// Finds leaders and forwards requests to them.
 pub struct Router {
-    /// The way to other nodes.
+    /// The connection to other nodes.
     pub(crate) endpoint: Arc<Endpoint>,
-    /// What they say of themselves.
+    /// The heartbeats of other nodes.
     pub(crate) board: Arc<HeartbeatBoard>,
-    /// How long things may take.
+    /// The intervals and timeouts.
     pub(crate) limits: Arc<ClusterLimits>,
     /// The system group's state.
     pub(crate) states: watch::Receiver<Arc<SystemState>>,
-    /// What is here.
+    /// The local replicas.
     pub(crate) open: Arc<OpenReplicas>,
 }
 
 impl Router {
-    /// The system group, once it runs here.
+    /// Returns the system group, if it is open.
     pub(crate) fn system(&self) -> Option<LocalSystem> {
         self.open.system()
     }
 
-    /// The contents of this node's cluster, as far as this node knows.
+    /// Returns the weight of this node's cluster, as known locally.
     pub(crate) fn weight(&self) -> Weight {
         // Raft knows the members before the state does.
         let members = self.system().map_or(0, |one| one.group.members().1.len());
@@ -59,24 +59,24 @@ impl Router {
         }
     }
 
-    /// Whether a node is this one, or was heard lately.
+    /// Returns whether `node` is this node or has reported recently.
     pub(crate) fn is_heard(&self, node: NodeId) -> bool {
         node == self.endpoint.local || self.board.silence(node) < self.silent_after()
     }
 
-    /// A shard of which this node holds a replica.
+    /// Returns the local replica of `shard`.
     #[must_use]
     pub fn local(&self, shard: ShardId) -> Option<Arc<LocalShard>> {
         self.open.shard(shard)
     }
 
-    /// All of them.
+    /// Returns all local shard replicas.
     #[must_use]
     pub fn locals(&self) -> Vec<Arc<LocalShard>> {
         self.open.shards()
     }
 
-    /// What a shard took in a second, by its leader's measure.
+    /// Returns the shard's commands per second, as measured by its leader.
     pub(crate) fn load_of(&self, shard: ShardId) -> u64 {
         match self.local(shard).filter(|local| local.group.leads()) {
             Some(local) => local.load.per_second(self.board.time().believed_ms()),
@@ -84,7 +84,7 @@ impl Router {
         }
     }
 
-    /// The node that leads a shard, by what this node knows.
+    /// Returns the shard's leader as known to this node.
     #[must_use]
     pub fn leader_of(&self, shard: ShardId) -> Option<NodeId> {
         let local = self.local(shard);
@@ -92,14 +92,15 @@ impl Router {
         best(own, self.board.leader_of(shard))
     }
 
-    /// The shards that this node leads with a quorum. Raft alone would count a leader that has lost its followers.
+    /// Returns the shards that this node leads with a quorum. Raft alone would count a leader that has lost its
+    /// followers.
     pub(crate) fn led(&self) -> Vec<Arc<LocalShard>> {
         let mut locals = self.locals();
         locals.retain(|local| self.leader_of(local.id) == Some(self.endpoint.local));
         locals
     }
 
-    /// The node that leads the system group, by what this node knows.
+    /// Returns the system leader as known to this node.
     #[must_use]
     pub fn system_leader(&self) -> Option<NodeId> {
         let system = self.system();
@@ -107,8 +108,8 @@ impl Router {
         best(own, self.board.system_leader())
     }
 
-    /// The leader that a group's own raft knows, with the incarnation and the term. Where a quorum is lost, raft goes
-    /// on to name the last one: it counts only while it is heard, and this node only while it hears a quorum.
+    /// Returns the leader according to the local raft. Raft keeps reporting the last leader after a quorum is lost, so
+    /// another node counts only while it is reachable, and this node only while a quorum responds.
     fn known(&self, incarnation: Incarnation, group: &Group) -> Option<Leader> {
         let (leader, term) = {
             let metrics = group.raft().server_metrics();
@@ -122,7 +123,7 @@ impl Router {
         can_lead.then_some((incarnation, term, leader))
     }
 
-    /// A node that was not heard for so long is silent.
+    /// Returns the time without a report after which a node counts as silent.
     pub(crate) fn silent_after(&self) -> Duration {
         Duration::from_millis(self.limits.silent_ms)
     }
@@ -130,7 +131,7 @@ impl Router {
     /// Proposes to a shard that this node leads.
     ///
     /// # Errors
-    /// `NotLeader` where it does not, and as in `ProposeError`.
+    /// `NotLeader` if it does not; otherwise see [`ProposeError`].
     pub async fn propose(
         &self,
         shard: ShardId,
@@ -153,11 +154,11 @@ impl Router {
         }
     }
 
-    /// Proposes to the leader of a shard, wherever it is, until `deadline`. The commands may be
-    /// proposed more than once.
+    /// Proposes to a shard's leader on any node, retrying until `deadline`. The commands may be committed more than
+    /// once.
     ///
     /// # Errors
-    /// `TooLarge` and `Overloaded` at once; else the last reason when the time is over.
+    /// `TooLarge` and `Overloaded` immediately; otherwise the last error before the deadline.
     pub async fn submit(
         &self,
         shard: ShardId,
@@ -169,7 +170,7 @@ impl Router {
         loop {
             let local = self.endpoint.local;
             let target = match self.local(shard) {
-                // What this node leads by its own word needs no look at what others say, at first.
+                // Fast path: on the first attempt, a local leader need not consult the heartbeats.
                 Some(here) if search.is_new() && here.group.leads() => {
                     search.target(Some(local), &[])
                 }
@@ -206,8 +207,8 @@ impl Router {
         }
     }
 
-    /// Asks the node that leads a shard, until another one does: one that was cut off leaves its questions without an
-    /// answer.
+    /// Sends a request to a shard's leader, and stops waiting once another node is elected, because a partitioned
+    /// leader never responds.
     async fn ask_leader(
         &self,
         shard: ShardId,
@@ -219,12 +220,13 @@ impl Router {
             biased;
             answer = rpc::ask(&self.endpoint, leader, request, deadline) => answer,
             () = self.replaced(shard, leader) => Err(ProposeError::Unknown {
-                reason: format!("node {leader:016x} did not answer before another node led {shard}"),
+                reason: format!("node {leader:016x} did not respond before another node became the leader of shard \
+                         {shard}"),
             }),
         }
     }
 
-    /// Waits until the replica here hears of a leader that it did not know, and that is not `leader`.
+    /// Waits until the local replica learns of a new leader other than `leader`.
     async fn replaced(&self, shard: ShardId, leader: NodeId) {
         if let Some(local) = self.local(shard) {
             let mut metrics = local.group.raft().server_metrics();
@@ -241,10 +243,10 @@ impl Router {
         std::future::pending::<()>().await;
     }
 
-    /// Proposes to the system group here.
+    /// Proposes to the system group, which this node must lead.
     ///
     /// # Errors
-    /// `NotLeader` where this node does not lead it, and as in `ProposeError`.
+    /// `NotLeader` if it does not; otherwise see [`ProposeError`].
     pub async fn propose_system(
         &self,
         commands: Vec<SystemCommand>,
@@ -260,11 +262,11 @@ impl Router {
         }
     }
 
-    /// Proposes to the leader of the system group, wherever it is, until `deadline`. The commands
-    /// may be proposed more than once.
+    /// Proposes to the system leader on any node, retrying until `deadline`. The commands may be committed more than
+    /// once.
     ///
     /// # Errors
-    /// As of `submit`.
+    /// As for `submit`.
     pub async fn submit_system(
         &self,
         commands: Vec<SystemCommand>,
@@ -285,17 +287,16 @@ impl Router {
         }
     }
 
-    /// The version of the system group's state now: the number of a change that changes nothing. Numbers grow, and
-    /// nobody else gets this one.
+    /// Commits a no-op in the system group and returns the resulting version, which is unique and increasing.
     ///
     /// # Errors
-    /// As of `submit_system`.
+    /// As for `submit_system`.
     pub(crate) async fn system_version(&self, deadline: Duration) -> Result<u64, ProposeError> {
         let nothing = vec![SystemCommand::Place(Vec::new())];
         match self.submit_system(nothing, deadline).await?.as_slice() {
             [SystemOutcome::Done { version }] => Ok(*version),
             other => Err(ProposeError::Unknown {
-                reason: format!("the system group said {other:?}"),
+                reason: format!("unexpected outcome from the system group: {other:?}"),
             }),
         }
     }
@@ -318,10 +319,10 @@ impl Router {
         }
     }
 
-    /// Sends bytes to the program of another node, and waits for its answer.
+    /// Sends bytes to the call handler of another node and waits for its response.
     ///
     /// # Errors
-    /// As of `rpc::ask`.
+    /// As for `rpc::call`.
     pub async fn call(
         &self,
         node: NodeId,
@@ -335,12 +336,12 @@ impl Router {
         }
     }
 
-    /// A reader of a shard whose replica is here. If `linearisable`, it sees everything that was
-    /// committed before this call.
+    /// Returns a reader for the local replica of `shard`. If `linearisable` is set, it sees everything committed before
+    /// this call.
     ///
     /// # Errors
-    /// `NotLeader` (with a node that holds it) where no replica is here; `Unavailable` and
-    /// `Unknown` where the leader does not say what is committed.
+    /// `NotLeader`, with a hint, if there is no usable local replica; `Unavailable` or `Unknown` if the leader does not
+    /// provide the read index.
     pub async fn read(
         &self,
         shard: ShardId,
@@ -400,10 +401,10 @@ impl Router {
         }
     }
 
-    /// The units that a reader must have applied to see all that is committed.
+    /// Returns the number of entries that a reader must have applied to see everything committed.
     ///
     /// # Errors
-    /// `NotLeader` where this node does not lead the shard.
+    /// `NotLeader` if this node does not lead the shard.
     pub async fn read_index(&self, shard: ShardId) -> Result<u64, ProposeError> {
         let Some(local) = self.local(shard) else {
             return Err(self.not_leader(shard));
@@ -433,7 +434,7 @@ fn unexpected(node: NodeId, response: Response) -> ProposeError {
     match response {
         Response::Failed(error) => error,
         other => ProposeError::Unknown {
-            reason: format!("node {node:016x} answered something else: {other:?}"),
+            reason: format!("unexpected response from node {node:016x}: {other:?}"),
         },
     }
 }

@@ -1,6 +1,6 @@
-//! Nodes that were removed from the cluster, and come back with their data. What nodes say of themselves and the members
-//! that are recorded come before it; the start of a node, its status and placement after it. Guarantees: a node that is
-//! being taken in, or was taken in again, does not count as removed. Left to others: what it does then.
+//! Notifies and detects nodes that were removed from the cluster and return with their data.
+//!
+//! A node that is joining, or has rejoined, does not count as removed.
 
 use cluster::SystemState;
 use transport::NodeId;
@@ -8,13 +8,13 @@ use transport::NodeId;
 use super::Router;
 use crate::heartbeat::{self, Heartbeat, Removal};
 
-/// What is said of such a node, and what to do.
+/// The message for a removed node.
 pub const REMOVED: &str =
-    "this node was removed from the cluster: start it with an empty data folder";
+    "this node was removed from the cluster: start it with an empty data directory";
 
 impl Router {
-    /// Tells each node that speaks as a member and is none. Only the leader of the system group may: nobody knows of
-    /// later members than it.
+    /// Notifies each non-member that reports as a member. Only the system leader may call this, because its member list
+    /// is the newest.
     pub(crate) async fn tell_removed(&self, state: &SystemState) {
         let (Some(cluster), Some(system)) = (state.cluster, self.system()) else {
             return;
@@ -32,7 +32,7 @@ impl Router {
         }
     }
 
-    /// Whether this node was removed: a later record of the members than its own lacks it.
+    /// Returns whether a removal notice is newer than this node's own member list.
     pub(crate) fn is_removed(&self) -> bool {
         let (Some(removal), Some(system)) = (self.board.removal(), self.system()) else {
             return false;
@@ -40,7 +40,7 @@ impl Router {
         let state = self.states.borrow();
         match state.members.contains_key(&NodeId(self.endpoint.local)) {
             true => (removal.incarnation, removal.version) > (system.incarnation, state.version),
-            // In a new incarnation of the system group nothing is known here yet.
+            // After a recovery of the system group, the local state may still be empty.
             false => removal.incarnation >= system.incarnation,
         }
     }

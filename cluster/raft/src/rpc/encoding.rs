@@ -1,6 +1,7 @@
-//! What nodes send each other, in bytes: a version byte, then the message. Requests between nodes, heartbeats, raft's
-//! messages and what raft keeps in a store are encoded here. Guarantees: the encoding of raft's types is this module's
-//! own, so that it does not change with openraft; decoding is total. Left to others: what a message means.
+//! The encoding of messages between nodes, and of raft's records in the state store: a version byte followed by
+//! postcard.
+//!
+//! Raft's types have their own wire structs here, so the format is independent of openraft. Decoding never panics.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,19 +11,19 @@ use serde::{Deserialize, Serialize};
 
 use crate::types::{LeaderId, LogId, Membership, NodeInfo, ReplicaId, StoredMembership, Vote};
 
-/// First byte of every message; a reader refuses what it does not know.
+/// The first byte of every message. Other versions are rejected.
 pub const VERSION: u8 = 1;
 
-/// Why bytes are no message.
+/// An error from decoding a message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
-    /// Written by another version.
-    #[error("the message has version {found}, this node reads version {VERSION}")]
+    /// The version is unsupported.
+    #[error("the message has protocol version {found}, but this node reads version {VERSION}")]
     Version {
         /// The version byte; 0 for an empty message.
         found: u8,
     },
-    /// Cut short, or not written by this program.
+    /// The message is truncated or invalid.
     #[error("the message is malformed: {0}")]
     Malformed(String),
 }
@@ -82,7 +83,7 @@ impl From<WireVote> for Vote {
     }
 }
 
-/// Voters (more than one set while a change is under way) and all nodes.
+/// The voters (two sets during a membership change) and all nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WireMembership {
     voters: Vec<BTreeSet<ReplicaId>>,
@@ -150,7 +151,7 @@ pub fn encode<T: Serialize>(message: &T) -> Bytes {
 /// Decodes a message.
 ///
 /// # Errors
-/// What is not a whole message of this version.
+/// Fails if `bytes` is not a complete message of this version.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, WireError> {
     match bytes.split_first() {
         Some((&VERSION, rest)) => {

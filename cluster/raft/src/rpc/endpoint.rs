@@ -1,5 +1,4 @@
-//! A node's end of the bus: who it is, how the cluster's subjects are called, and its connections. All that nodes say to
-//! each other, and leaders to services, goes through it. Left to others: what they say.
+//! A node's access to the bus: its id, the cluster's subjects, and its connections.
 
 use std::sync::Arc;
 
@@ -7,10 +6,10 @@ use transport::{Bus, Subjects};
 
 use crate::types::NodeId;
 
-/// The connections of a node to the bus: one kind of traffic never waits for another.
+/// A node's bus connections, separated so that one kind of traffic never delays another.
 #[derive(Clone)]
 pub struct Buses {
-    /// Votes, heartbeats, hand-overs, discovery.
+    /// Votes, heartbeats, leadership transfers and discovery.
     pub control: Arc<dyn Bus>,
     /// Log entries.
     pub log: Arc<dyn Bus>,
@@ -19,7 +18,7 @@ pub struct Buses {
 }
 
 impl Buses {
-    /// One connection for everything, as in a process of its own.
+    /// Uses one connection for all traffic, as an in-process bus does.
     #[must_use]
     pub fn shared(bus: Arc<dyn Bus>) -> Self {
         Self {
@@ -30,11 +29,11 @@ impl Buses {
     }
 }
 
-/// A node's end of the bus.
+/// A node's access to the bus.
 pub struct Endpoint {
     /// The node.
     pub(crate) local: NodeId,
-    /// Of its cluster.
+    /// The cluster's subjects.
     pub(crate) subjects: Subjects,
     /// Its connections.
     pub(crate) buses: Buses,

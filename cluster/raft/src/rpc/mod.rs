@@ -1,8 +1,8 @@
-//! Requests from node to node: proposals for a leader, joining, read indices, promises, payloads, parts of
-//! backups, and what the node itself sends along. The router comes before it on one node, `Requests` of the other
-//! after it. Guarantees: a request ends within its deadline, a large one within what its size allows
-//! besides, and is answered once, if at all; what is larger than a piece travels in pieces.
-//! Left to others: trying again (`routing`), what the node's own requests mean (`node`).
+//! Requests between nodes: forwarded proposals, read indexes, joins, bootstrap promises, payloads, backups and server
+//! calls.
+//!
+//! A request ends within its deadline, which grows for large requests, and gets at most one response. Large requests
+//! and responses are sent in pieces. Callers handle retries.
 
 pub mod encoding;
 mod endpoint;
@@ -27,124 +27,124 @@ use crate::types::{HoldRequest, NodeId, NodeInfo, Proposal, Reference};
 pub use endpoint::{Buses, Endpoint};
 use pieces::{Piece, Pieces, Taken};
 
-/// The kind of subject that these requests go to.
+/// The subject suffix of these requests.
 const KIND: &str = "shard";
 
-/// What one node asks another.
+/// A request from one node to another.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Request {
     /// Propose to a shard that the other node leads.
     Propose {
         /// The shard.
         shard: ShardId,
-        /// What to do, in order.
+        /// The commands, in order.
         commands: Vec<Command>,
     },
     /// Propose to the system group, which the other node leads.
     ProposeSystem(Vec<SystemCommand>),
-    /// Which unit must a reader have applied, to see all that is committed?
+    /// Return the number of entries that a linearisable read must have applied.
     ReadIndex(ShardId),
     /// Make the sender a member.
     Join {
         /// The sender.
         member: Member,
-        /// The cluster that it means.
+        /// The cluster that it wants to join.
         cluster: ClusterId,
     },
-    /// Promise yourself to a proposal.
+    /// Promise to a bootstrap proposal.
     Promise(Proposal),
-    /// For the node's own handler.
+    /// A call to the server's `CallHandler`.
     Call(Bytes),
-    /// Of a node that makes a backup.
+    /// A step of a backup, from its coordinator.
     Hold(HoldRequest),
-    /// Does the node have a payload?
+    /// Check whether the node has a payload.
     HasPayload(Reference),
-    /// Keep a payload.
+    /// Store a payload.
     PutPayload {
-        /// Its name.
+        /// Its hash and length.
         reference: Reference,
         /// Its content.
         bytes: Bytes,
     },
-    /// Give a payload.
+    /// Return a payload.
     GetPayload(Reference),
-    /// A part of a request that is larger than a message.
+    /// A piece of a large request.
     Piece(Piece),
-    /// Give a part of an answer that is larger than a message.
+    /// Return a piece of a large response.
     Rest {
-        /// Which answer.
+        /// The id of the response.
         transfer: u64,
-        /// Where the part begins.
+        /// The offset of the piece.
         offset: u64,
     },
-    /// Is there anybody?
+    /// Identify the process that runs under this node id.
     Who,
 }
 
-/// The answer to a `Request`.
+/// The response to a `Request`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Response {
-    /// Of a shard, one for each command.
+    /// A shard's outcomes, one for each command.
     Outcomes(Vec<Outcome>),
-    /// Of the system group, one for each command.
+    /// The system group's outcomes, one for each command.
     SystemOutcomes(Vec<SystemOutcome>),
-    /// Units.
+    /// The read index, as a number of entries.
     ReadIndex(u64),
     /// The sender is a member.
     Joined,
-    /// Promised.
+    /// The node has promised.
     Promised,
-    /// Promised to another proposal: its proposer.
+    /// The node is promised to a proposal of this other proposer.
     PromisedElsewhere(NodeId),
-    /// A member of a cluster already.
+    /// The node is already a member of this cluster.
     Member(ClusterId),
-    /// From the node's own handler.
+    /// The response of the server's `CallHandler`.
     Answer(Bytes),
-    /// Not done.
+    /// The request failed.
     Failed(ProposeError),
-    /// Done for a backup, with what was to be read.
+    /// A backup step succeeded. Contains the data of a read.
     Held(Bytes),
-    /// Whether the node has a payload, on its disk.
+    /// Whether the node has the payload on its disk.
     HasPayload(bool),
-    /// A payload, where the node has it.
+    /// The payload, if the node has it.
     Payload(Option<Bytes>),
-    /// The part of a request is here.
+    /// The piece was accepted.
     Part,
-    /// The answer is larger than a message, and is kept to be fetched.
+    /// The response is too large for a message and must be fetched in pieces.
     Large {
-        /// Which answer.
+        /// The id of the response.
         transfer: u64,
-        /// Its bytes.
+        /// Its size.
         length: u64,
     },
-    /// A part of an answer.
+    /// A piece of a large response.
     Rest(Bytes),
-    /// There is: its name and address.
+    /// The name and address of the responding process.
     Here(NodeInfo),
 }
 
-/// What answers requests of other nodes.
+/// A handler for requests from other nodes.
 pub trait Requests: Send + Sync + 'static {
-    /// Answers one.
+    /// Handles one request.
     fn answer(self: Arc<Self>, request: Request) -> BoxFuture<'static, Response>;
 }
 
-/// Answers what other nodes send to this node's own program.
+/// The server's handler for calls from other nodes.
 pub trait CallHandler: Send + Sync + 'static {
-    /// Answers one call. It must end; the caller has a deadline of its own.
+    /// Handles one call. The future must complete; the caller has its own deadline.
     fn answer(&self, call: Bytes) -> BoxFuture<'static, Bytes>;
 }
 
-/// The task that receives requests; it stops when this is dropped.
+/// The task that receives requests, which is aborted on drop.
 pub struct Serving {
     task: JoinHandle<()>,
 }
 
 impl Serving {
-    /// Ends it, and waits until what it held is let go.
+    /// Aborts the task and waits until it has released its resources.
     pub async fn stop(mut self) {
         self.task.abort();
-        // It was cancelled, which is what was wanted.
+        // The expected result is a cancellation error.
         let _ = (&mut self.task).await;
     }
 }
@@ -155,10 +155,10 @@ impl Drop for Serving {
     }
 }
 
-/// Starts to answer requests to this node.
+/// Starts handling requests to this node.
 ///
 /// # Errors
-/// Where the bus refuses the subscription.
+/// Fails if the bus rejects the subscription.
 pub async fn serve(endpoint: &Endpoint, requests: Arc<dyn Requests>) -> Result<Serving, BusError> {
     let local = transport::NodeId(endpoint.local);
     let pattern = endpoint.subjects.node(local, KIND).pattern();
@@ -174,7 +174,7 @@ pub async fn serve(endpoint: &Endpoint, requests: Arc<dyn Requests>) -> Result<S
     Ok(Serving { task })
 }
 
-/// What an answer works with.
+/// The state shared by the request tasks.
 struct Receiver {
     local: NodeId,
     bus: Arc<dyn Bus>,
@@ -198,13 +198,13 @@ impl Receiver {
             payload = encoding::encode(&match self.pieces.keep(self.local, &payload) {
                 Some(transfer) => Response::Large { transfer, length },
                 None => Response::Failed(ProposeError::Unknown {
-                    reason: "too many large answers wait to be fetched".to_owned(),
+                    reason: "too many large responses are waiting to be fetched".to_owned(),
                 }),
             });
         }
         let sent = self.bus.respond(&message, Headers::default(), payload);
         if let Err(error) = sent.await {
-            tracing::debug!(%error, "an answer to another node was not sent");
+            tracing::debug!(%error, "failed to send a response to another node");
         }
     }
 
@@ -216,12 +216,12 @@ impl Receiver {
                     Ok(request) => Arc::clone(&self.requests).answer(request).await,
                     Err(error) => unavailable(error.to_string()),
                 },
-                Taken::Lost => unavailable("there is no room for a large request now".to_owned()),
+                Taken::Lost => unavailable("the node cannot buffer a large request right now".to_owned()),
             },
             Ok(Request::Rest { transfer, offset }) => {
                 match self.pieces.fetch(self.local, transfer, offset) {
                     Some(bytes) => Response::Rest(bytes),
-                    None => unavailable("the answer is not kept any more".to_owned()),
+                    None => unavailable("the response has expired".to_owned()),
                 }
             }
             Ok(request) => Arc::clone(&self.requests).answer(request).await,
@@ -234,10 +234,10 @@ fn unavailable(reason: String) -> Response {
     Response::Failed(ProposeError::Unavailable { reason })
 }
 
-/// Asks another node.
+/// Sends a request to another node and waits for its response.
 ///
 /// # Errors
-/// `Unknown` where it may have been done, else `Unavailable`.
+/// `Unknown` if the request may have been executed, otherwise `Unavailable` or `TooLarge`.
 pub async fn ask(
     endpoint: &Endpoint,
     node: NodeId,
@@ -257,7 +257,7 @@ pub async fn ask(
     }
 }
 
-/// One message and its answer.
+/// Sends one message and decodes the response.
 async fn call(
     endpoint: &Endpoint,
     node: NodeId,
@@ -271,11 +271,12 @@ async fn call(
         .await;
     let reply = asked.map_err(|error| bus_error(node, &error))?;
     encoding::decode(&reply.payload).map_err(|error| ProposeError::Unknown {
-        reason: format!("node {node:016x} answered what cannot be read: {error}"),
+        reason: format!("cannot decode the response of node {node:016x}: {error}"),
     })
 }
 
-/// Only the last piece can have an effect: before it, whatever fails was not done.
+/// Sends a large request in pieces. Only the last piece can have an effect, so earlier failures are reported as
+/// `Unavailable`.
 async fn ask_in_pieces(
     endpoint: &Endpoint,
     node: NodeId,
@@ -293,7 +294,7 @@ async fn ask_in_pieces(
         match call(endpoint, node, payload, deadline).await {
             Ok(Response::Part) => {}
             Ok(Response::Failed(error)) => return Err(error),
-            Ok(other) => return Err(undone(format!("node {node:016x} answered {other:?}"))),
+            Ok(other) => return Err(undone(format!("unexpected response from node {node:016x}: {other:?}"))),
             Err(error) => return Err(undone(error.to_string())),
         }
     }
@@ -307,7 +308,7 @@ async fn fetch(
     deadline: Duration,
 ) -> Result<Response, ProposeError> {
     let lost = |why: String| ProposeError::Unknown {
-        reason: format!("node {node:016x} has answered, and the answer did not come whole: {why}"),
+        reason: format!("the response of node {node:016x} arrived incomplete: {why}"),
     };
     let mut whole = BytesMut::new();
     while (whole.len() as u64) < length {
@@ -332,7 +333,7 @@ fn bus_error(node: NodeId, error: &BusError) -> ProposeError {
             reason: format!("node {node:016x} cannot be reached: {error}"),
         },
         error => ProposeError::Unknown {
-            reason: format!("node {node:016x} did not answer: {error}"),
+            reason: format!("node {node:016x} did not respond: {error}"),
         },
     }
 }

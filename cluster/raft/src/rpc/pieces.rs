@@ -1,7 +1,6 @@
-//! Requests and answers between nodes that are larger than one message of the bus. `rpc` comes
-//! before it on one node and after it on the other. Guarantees: no message is larger than a piece; a
-//! request is answered only once all of it is there; what is kept of unfinished ones is bounded in
-//! bytes and in time. Left to others: what a request means, trying again.
+//! Splits and reassembles requests and responses that exceed one bus message.
+//!
+//! A request is handled only once it is complete. Unfinished transfers are limited in total size and expire.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,49 +13,49 @@ use tokio::time::Instant;
 
 use crate::limits::{PIECE_BYTES, PIECES_BYTES_MAX, PIECES_IDLE_MS, SLOWEST_BYTES_PER_MS};
 
-/// Tells the transfers of this process apart.
+/// The source of transfer ids.
 static TRANSFERS: AtomicU64 = AtomicU64::new(1);
 
-/// A part of a request.
+/// A piece of a large request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Piece {
-    /// Whose transfer it is.
+    /// The sending node.
     pub from: u64,
-    /// Which of the sender's transfers.
+    /// The sender's id for the transfer.
     pub transfer: u64,
-    /// Bytes of the whole request.
+    /// The size of the whole request.
     pub length: u64,
-    /// Where the piece begins.
+    /// The offset of the piece.
     pub offset: u64,
     /// Its bytes.
     pub bytes: Bytes,
 }
 
-/// What came of a piece.
+/// The result of accepting a piece.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Taken {
-    /// More is to come.
+    /// More pieces are expected.
     Part,
-    /// This was the last: the request.
+    /// The request is complete.
     Whole(Bytes),
-    /// Pieces before it are missing, or there is no room: begin again later.
+    /// Earlier pieces are missing or the buffer is full, so the transfer must restart.
     Lost,
 }
 
-/// Something of which a part is here.
+/// The buffer of one transfer.
 struct Kept {
     bytes: BytesMut,
     length: usize,
     touched: Instant,
 }
 
-/// What a node keeps of transfers: requests that arrive, answers that are fetched.
+/// The buffered transfers of a node: incoming requests, and responses waiting to be fetched.
 #[derive(Default)]
 pub struct Pieces {
     kept: Mutex<BTreeMap<(u64, u64), Kept>>,
 }
 
-/// How much longer than its usual deadline something of that size may take.
+/// Returns the extra time allowed for transferring `bytes`.
 #[must_use]
 pub fn patience(bytes: usize) -> Duration {
     match bytes <= PIECE_BYTES {
@@ -65,7 +64,7 @@ pub fn patience(bytes: usize) -> Duration {
     }
 }
 
-/// A request as pieces of a new transfer.
+/// Splits a request into the pieces of a new transfer.
 pub fn cut(from: u64, request: &Bytes) -> impl Iterator<Item = Piece> + '_ {
     let transfer = TRANSFERS.fetch_add(1, Ordering::Relaxed);
     (0..request.len())
@@ -80,7 +79,7 @@ pub fn cut(from: u64, request: &Bytes) -> impl Iterator<Item = Piece> + '_ {
 }
 
 impl Pieces {
-    /// Takes a piece of a request. Its first one begins it.
+    /// Accepts a piece of a request. Offset 0 starts a transfer.
     pub fn take(&self, piece: &Piece) -> Taken {
         let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
         let key = (piece.from, piece.transfer);
@@ -104,7 +103,7 @@ impl Pieces {
         Taken::Part
     }
 
-    /// Keeps an answer, to be fetched in pieces; none where there is no room.
+    /// Buffers a response and returns its transfer id, or `None` if the buffer is full.
     pub fn keep(&self, local: u64, answer: &Bytes) -> Option<u64> {
         let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
         let transfer = TRANSFERS.fetch_add(1, Ordering::Relaxed);
@@ -118,7 +117,7 @@ impl Pieces {
         Some(transfer)
     }
 
-    /// A piece of an answer that is kept; the last one ends it.
+    /// Returns a piece of a buffered response. The last piece ends the transfer.
     pub fn fetch(&self, local: u64, transfer: u64, offset: u64) -> Option<Bytes> {
         let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
         let key = (local, transfer);
@@ -134,7 +133,7 @@ impl Pieces {
     }
 }
 
-/// Makes room for something of that length. What nobody went on with gives way.
+/// Reserves a buffer of `length` bytes after dropping idle transfers. Returns false if it does not fit.
 fn begin(kept: &mut BTreeMap<(u64, u64), Kept>, key: (u64, u64), length: usize) -> bool {
     let idle = Duration::from_millis(PIECES_IDLE_MS);
     kept.retain(|known, one| *known != key && one.touched.elapsed() < idle);

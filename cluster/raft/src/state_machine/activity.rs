@@ -1,6 +1,6 @@
-//! Counts what workers do in the shards that this node leads, by their names. The news of a leader come before it, the
-//! node's metrics after it. Guarantees: numbers only grow while the node runs; each turn is counted by the one node that
-//! leads its shard. Left to others: adding up nodes, and keeping the past of it.
+//! Per-worker counters for the node's metrics.
+//!
+//! Counters only increase while the node runs. Each turn is counted only by its shard's leader.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -9,28 +9,28 @@ use cluster::Action;
 use cluster::record::{Failure, InstanceStatus, MessageFate, TurnOutcome};
 use transport::{Address, Namespace, RunId};
 
-/// What the instances of one name did.
+/// The counters of one worker name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WorkerActivity {
     /// Turns.
     pub turns: u64,
-    /// Those of them that failed or were undone.
+    /// Turns that failed or were reverted.
     pub failures: u64,
-    /// Failures after which the run went on.
+    /// Failures after which the run continued.
     pub restarts: u64,
-    /// Attempts at requests to services that failed.
+    /// Failed attempts of service requests.
     pub service_errors: u64,
-    /// Instructions that turns took.
+    /// Instructions executed by turns.
     pub instructions: u64,
     /// Runs that completed.
     pub completed: u64,
-    /// Runs that failed for good.
+    /// Runs that failed permanently.
     pub failed: u64,
-    /// Runs that were ended from outside.
+    /// Runs that were killed.
     pub killed: u64,
-    /// Runs that were cancelled: they undid what they did.
+    /// Runs that were cancelled.
     pub cancelled: u64,
-    /// Messages to them that became dead letters.
+    /// Messages to the worker that became dead letters.
     pub dead_letters: u64,
 }
 
@@ -45,7 +45,7 @@ impl Activity {
         Arc::new(Activity::default())
     }
 
-    /// Counts what an entry made happen.
+    /// Counts the actions of applied entries.
     pub(crate) fn note(&self, actions: &[Action]) {
         let ended = actions.iter().filter_map(|action| match action {
             Action::RunEnded(ended) => Some(ended.run),
@@ -87,13 +87,13 @@ impl Activity {
         }
     }
 
-    /// Counts an attempt at a request that failed.
+    /// Counts a failed attempt of a service request.
     pub(crate) fn note_service_error(&self, from: &Address) {
         let mut names = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         of(&mut names, from).service_errors += 1;
     }
 
-    /// All of them, by namespace and name.
+    /// Returns all counters, by namespace and name.
     #[must_use]
     pub fn all(&self) -> Vec<(Namespace, String, WorkerActivity)> {
         let names = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -105,7 +105,7 @@ impl Activity {
     }
 }
 
-/// A run that was cancelled ends as a failed one does, and has done what it should.
+/// Returns whether a turn failed. A cancellation ends a run with an error but is not a failure.
 fn has_failed(outcome: &TurnOutcome) -> bool {
     match outcome {
         TurnOutcome::Failed(error) => !is_cancelled(Some(error)),

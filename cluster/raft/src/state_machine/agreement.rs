@@ -1,8 +1,7 @@
-//! Where one replica stands in the agreement of its shard: its own hash at the last checkpoint, the
-//! last verdict, and whether they differ. The shard's machine writes it in log order; the leader's
-//! collector, the report to other nodes, the router and the fences read it. Guarantees: the own hash
-//! is kept in the same unit of the store as the checkpoint, so that a restart does not lose it. Left
-//! to others: deciding (`cluster::agreement`), what a replica that differs does (`replicas::quarantine`).
+//! Tracks whether a replica agrees with the majority: its state hash at the last checkpoint, and the last verdict.
+//!
+//! The hash is stored atomically with the checkpoint, so it survives a restart. `cluster::agreement` decides verdicts,
+//! and `replicas::quarantine` handles a diverged replica.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -18,10 +17,10 @@ use crate::errors::{MachineError, ProposeError};
 use crate::rpc::encoding;
 use crate::types::{DIVERGED, Divergence, NodeId};
 
-/// Where a replica keeps its own hash. Not part of the shard's state: replicas may differ in it.
+/// The key of the replica's own hash. It is not part of the replicated state.
 const OWN_KEY: &[u8] = &[RAFT_KEY_PREFIX, b'c'];
 
-/// What stands there: the node that computed it, the unit of the checkpoint, the hash.
+/// The value of `OWN_KEY`: the node that computed the hash, the checkpoint's unit, and the hash.
 type OwnRecord = (NodeId, u64, StateHash);
 
 #[derive(Default)]
@@ -29,21 +28,21 @@ struct State {
     own: Option<(u64, StateHash)>,
     agreement: Agreement,
     divergence: Option<Divergence>,
-    /// The incarnation that its log is to begin has not begun.
+    /// Whether the log has yet to start the assigned incarnation.
     awaits_incarnation: bool,
 }
 
-/// Where a replica stands.
+/// A replica's status in the comparison of state hashes.
 pub struct Standing {
     shard: ShardId,
     local: NodeId,
     state: Mutex<State>,
-    /// Rung when a replica of this node differs.
+    /// Notified when a replica of this node diverges.
     alarm: Arc<Notify>,
 }
 
 impl Standing {
-    /// Of the replica on node `local`, of which nothing is known yet.
+    /// Creates the empty status of the replica on node `local`.
     #[must_use]
     pub fn new(shard: ShardId, local: NodeId, alarm: Arc<Notify>) -> Arc<Self> {
         Arc::new(Self {
@@ -58,19 +57,19 @@ impl Standing {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Its own hash at the last checkpoint, with the unit of it.
+    /// Returns the unit and this replica's hash of the last checkpoint.
     #[must_use]
     pub fn own(&self) -> Option<(u64, StateHash)> {
         self.state().own
     }
 
-    /// The last verdict.
+    /// Returns the last verdict.
     #[must_use]
     pub fn agreement(&self) -> Agreement {
         self.state().agreement.clone()
     }
 
-    /// The last checkpoint, where no verdict with a majority is known of it.
+    /// Returns the last checkpoint if it has no majority verdict yet.
     #[must_use]
     pub fn undecided(&self) -> Option<(u64, StateHash)> {
         let state = self.state();
@@ -81,39 +80,39 @@ impl Standing {
         state.own.filter(|(unit, _)| !decided(*unit))
     }
 
-    /// Whether the shard has stopped for want of a majority.
+    /// Returns whether the shard has halted because there is no majority.
     #[must_use]
     pub fn is_stopped(&self) -> bool {
         self.state().agreement.is_stopped()
     }
 
-    /// How this replica differs, where it does.
+    /// Returns this replica's divergence, if any.
     #[must_use]
     pub fn divergence(&self) -> Option<Divergence> {
         self.state().divergence.clone()
     }
 
-    /// What the machine says after a new incarnation has begun, or is still to begin.
+    /// Updates the status after the shard is opened or has started an incarnation.
     pub(crate) fn begin_incarnation(&self, agreement: &Agreement, awaits_incarnation: bool) {
         let mut state = self.state();
         state.agreement = agreement.clone();
         state.awaits_incarnation = awaits_incarnation;
     }
 
-    /// Whether the incarnation that the shard map says is still to begin here.
+    /// Returns whether the incarnation in the shard map has yet to start here.
     #[must_use]
     pub fn awaits_incarnation(&self) -> bool {
         self.state().awaits_incarnation
     }
 
-    /// Whether the shard takes work.
+    /// Checks that the shard accepts work.
     ///
     /// # Errors
-    /// `Halted` where it has stopped for want of a majority, `Unavailable` before its incarnation has begun.
+    /// `Halted` if there is no majority, `Unavailable` before its incarnation has started.
     pub fn check(&self) -> Result<(), ProposeError> {
         if self.awaits_incarnation() {
             return Err(ProposeError::Unavailable {
-                reason: format!("shard {} is about to begin a new incarnation", self.shard),
+                reason: format!("shard {} is about to start a new incarnation", self.shard),
             });
         }
         if !self.is_stopped() {
@@ -121,17 +120,18 @@ impl Standing {
         }
         Err(ProposeError::Halted {
             reason: format!(
-                "shard {} has stopped: its replicas disagree about its state, and none has a majority; see `cluster status`",
+                "shard {} has stopped: its replicas disagree about its state, and no state has a majority; see \
+                 `cluster status`",
                 self.shard
             ),
         })
     }
 
-    /// Begins from what the store holds. A hash that came with the snapshot of another node is no
-    /// word of this one: who computed nothing has no vote.
+    /// Loads the status from the store. A hash that arrived with another node's snapshot is ignored, because this
+    /// replica did not compute it.
     ///
     /// # Errors
-    /// Where it cannot be read.
+    /// Fails if the store cannot be read.
     pub(crate) fn load(&self, store: &dyn StateRead) -> Result<(), MachineError> {
         let broken = |error: &dyn std::fmt::Display| MachineError::Broken(error.to_string());
         let kept: Option<OwnRecord> = match store.get(OWN_KEY)? {
@@ -148,17 +148,17 @@ impl Standing {
         Ok(())
     }
 
-    /// Keeps the hash of a checkpoint. Gives what the store has to hold of it, in the same unit.
+    /// Records the hash of a checkpoint. Returns the key and value to store in the same unit.
     pub(crate) fn keep(&self, unit: u64, hash: StateHash) -> (&'static [u8], Bytes) {
         self.state().own = Some((unit, hash));
         let record: OwnRecord = (self.local, unit, hash);
         (OWN_KEY, encoding::encode(&record))
     }
 
-    /// Takes a verdict that was applied.
+    /// Compares this replica's hash with an applied verdict.
     ///
     /// # Errors
-    /// `Diverged` where this replica is in the minority.
+    /// `Diverged` if this replica is in the minority.
     pub(crate) fn judge(
         &self,
         verdict: &Verdict,
@@ -173,7 +173,7 @@ impl Standing {
                 index = agreement.unit.saturating_sub(1),
                 own = ?state.own,
                 said = ?agreement.said,
-                "the replicas of a shard have different states and no majority; the shard stops"
+                "a shard's replicas have different states and no majority; the shard has stopped"
             );
         }
         let (Some((unit, own)), Some(majority)) = (state.own, verdict.hash) else {
@@ -198,7 +198,7 @@ impl Standing {
             index = divergence.index(),
             %own,
             %majority,
-            "this replica's state differs from the majority's; it stops and begins anew"
+            "this replica's state differs from the majority's; it stops and will be rebuilt"
         );
         self.alarm.notify_one();
         Err(MachineError::Diverged(Box::new(divergence)))
@@ -252,7 +252,7 @@ mod tests {
         assert_eq!(
             standing.undecided(),
             Some((8, hash(1))),
-            "a majority may come"
+            "a majority may still form"
         );
         judge(8, Some(1)).unwrap();
         assert!(standing.check().is_ok());

@@ -1,7 +1,6 @@
-//! The threads that apply. The state machine adapter hands jobs in, and nothing comes after: a job
-//! answers for itself. Guarantees: jobs of one lane run one after the other in the order they came,
-//! on one thread; raft's and the bus's threads never apply. Left to others: what a job does, and
-//! its panics (a job that panics takes nothing else with it).
+//! The threads that apply entries, separate from those of raft and the bus.
+//!
+//! The jobs of one lane run sequentially, in order, on one thread. A panicking job does not affect other jobs.
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -14,19 +13,19 @@ use tokio::sync::oneshot;
 use crate::log::{Log, LogConfig, LogError, LogThreads};
 use crate::ports::disk::Disk;
 
-/// Something to be run on a lane.
+/// A job to run on a lane.
 pub type Job = Box<dyn FnOnce() + Send>;
 
-/// The port: where jobs of a lane run.
+/// The port that runs the jobs of lanes.
 pub trait ApplyThreads: Send + Sync + 'static {
-    /// Runs `job` after all earlier jobs of `lane`. Returns at once.
+    /// Queues `job` after all earlier jobs of `lane`, and returns immediately.
     fn run(&self, lane: u32, job: Job);
 
-    /// Opens the log and has it written: by threads of its own, where time is the machine's. A
-    /// simulation drives the writer itself. May wait for the disk.
+    /// Opens the log and starts its writer. By default the writer gets its own threads; the simulation drives it
+    /// instead. May block.
     ///
     /// # Errors
-    /// Those of `Log::start`.
+    /// As for `Log::start`.
     fn start_log(
         &self,
         disk: Arc<dyn Disk>,
@@ -36,7 +35,7 @@ pub trait ApplyThreads: Send + Sync + 'static {
     }
 }
 
-/// Real threads; lane n runs on thread n modulo their number. They end when this is dropped.
+/// A pool of OS threads, which end when it is dropped. Lane `n` runs on thread `n` modulo the pool size.
 pub struct ThreadPool {
     queues: Vec<Sender<Job>>,
 }
@@ -45,7 +44,7 @@ impl ThreadPool {
     /// Starts `threads` threads, at least one.
     ///
     /// # Errors
-    /// Where the system gives no thread.
+    /// Fails if a thread cannot be spawned.
     pub fn start(threads: usize) -> io::Result<Arc<Self>> {
         let mut queues = Vec::new();
         for number in 0..threads.max(1) {
@@ -70,14 +69,14 @@ impl ApplyThreads for ThreadPool {
 
 fn work(jobs: &Receiver<Job>) {
     while let Ok(job) = jobs.recv() {
-        // The job's own channel tells its caller; the thread serves other groups too.
+        // The caller notices the panic through its closed channel. The thread must keep serving other groups.
         if catch_unwind(AssertUnwindSafe(job)).is_err() {
             tracing::error!("a job on an apply thread panicked; its group stops");
         }
     }
 }
 
-/// One group's place on the apply threads.
+/// One group's job queue on the apply threads.
 #[derive(Clone)]
 pub struct Lane {
     threads: Arc<dyn ApplyThreads>,
@@ -85,16 +84,16 @@ pub struct Lane {
 }
 
 impl Lane {
-    /// The lane of that number.
+    /// Creates a handle to lane `number`.
     #[must_use]
     pub fn new(threads: Arc<dyn ApplyThreads>, number: u32) -> Self {
         Self { threads, number }
     }
 
-    /// Runs `work` on the lane and waits for what it gives.
+    /// Runs `work` on the lane and returns its result.
     ///
     /// # Errors
-    /// Where it panicked.
+    /// Fails if `work` panics.
     pub async fn run<T, F>(&self, work: F) -> io::Result<T>
     where
         T: Send + 'static,
@@ -102,7 +101,7 @@ impl Lane {
     {
         let (answer, answered) = oneshot::channel();
         let job = Box::new(move || {
-            // Nobody waits any more where the group was dropped.
+            // The receiver is gone if the group was dropped.
             let _ = answer.send(work());
         });
         self.threads.run(self.number, job);

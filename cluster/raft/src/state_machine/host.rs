@@ -1,8 +1,8 @@
-//! openraft's state machine over a `Machine`. openraft's core comes before it, the machine on its
-//! apply thread after it. Guarantees: the last applied log id and the membership stand in the same
-//! unit of the store as what was applied; answers leave only after that unit; a snapshot is the
-//! store's view at a flushed index, so that the log is purged only below one. Left to others: when
-//! to take a snapshot (`group`), how it travels (`replication`).
+//! Implements openraft's state machine on top of a `Machine`.
+//!
+//! The last applied log id and the membership are stored in the same unit as the entries' changes, and responses are
+//! sent only after that unit is committed. A snapshot is a view of the flushed store, so the log is never purged beyond
+//! durable state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -33,22 +33,22 @@ use crate::types::{
 
 /// A handle to a running group.
 pub type Raft = openraft::Raft<Config, StateMachine>;
-/// A snapshot with what it holds.
+/// A snapshot with its content.
 pub type Snapshot = openraft::storage::Snapshot<LeaderId, ReplicaId, NodeInfo, SnapshotData>;
-/// What openraft knows of a snapshot.
+/// openraft's metadata of a snapshot.
 pub type SnapshotMeta = openraft::storage::SnapshotMeta<LeaderId, ReplicaId, NodeInfo>;
 
-/// Where the adapter keeps its own record.
+/// The key of the `AppliedRecord`.
 const APPLIED_KEY: &[u8] = &[RAFT_KEY_PREFIX, b'a'];
 
-/// Entries in one unit of the store.
+/// The maximum number of entries committed to the store as one unit.
 const UNIT_ENTRIES: usize = 64;
 
 /// The content of a snapshot.
 pub enum SnapshotData {
-    /// Of this node's store, to be sent.
+    /// A view of the local store, to be sent.
     View(Arc<dyn StoreView>),
-    /// Received, to be installed: keys ascending.
+    /// A received snapshot in ascending key order, to be installed.
     Received(Spool),
 }
 
@@ -59,14 +59,14 @@ struct AppliedRecord {
     membership: WireStoredMembership,
 }
 
-/// How far a group has applied.
+/// A group's last applied entry and membership.
 #[derive(Debug, Clone, Default)]
 struct Applied {
     last: Option<LogId>,
     membership: StoredMembership,
 }
 
-/// A machine with what raft keeps of it; shared by the adapter, snapshots and queries.
+/// A state machine with its raft metadata, shared by the adapter, snapshots and queries.
 pub struct Host {
     machine: Mutex<Box<dyn Machine>>,
     applied: Mutex<Applied>,
@@ -75,19 +75,19 @@ pub struct Host {
     lane: Lane,
     reader: Arc<dyn StateReader>,
     memory: Option<Arc<Memory>>,
-    /// Those that entries name; set when the group is opened.
+    /// The source of external payloads, set when the group is opened.
     payloads: OnceLock<Arc<Payloads>>,
-    /// Where those listen who wait for what is applied.
+    /// The shard's event board.
     news: OnceLock<Arc<NewsBoard>>,
     failed_write: OnceLock<String>,
 }
 
 impl Host {
-    /// A machine whose store is open, the thread that it runs on, and the memory that bounds how far its
-    /// store is behind; the system group, whose changes are few, has no such bound.
+    /// Creates the host of an open machine that runs on `lane`. `memory` limits its unflushed state; the system group
+    /// changes little and has no limit.
     ///
     /// # Errors
-    /// Where the store cannot be read.
+    /// Fails if the store cannot be read.
     pub fn new(
         mut machine: Box<dyn Machine>,
         lane: Lane,
@@ -110,24 +110,24 @@ impl Host {
         }))
     }
 
-    /// Payloads that entries name are found there from now on.
+    /// Sets the source of external payloads.
     pub(crate) fn take_payloads_from(&self, payloads: &Arc<Payloads>) {
-        // A host is opened in one group only, and its node has them once.
+        // A host belongs to one group, so this is called only once.
         let _ = self.payloads.set(Arc::clone(payloads));
     }
 
-    /// The machine tells its news there.
+    /// Sets the board on which the machine publishes events.
     pub(crate) fn tell_at(&self, news: &Arc<NewsBoard>) {
-        // A machine has one board for all its life.
+        // A machine has only one board.
         let _ = self.news.set(Arc::clone(news));
     }
 
-    /// Whether somebody waits for what is applied.
+    /// Returns whether any subscriber is waiting for applied entries.
     pub(crate) fn is_watched(&self) -> bool {
         self.news.get().is_some_and(|news| news.is_watched())
     }
 
-    /// The whole of an entry that names its commands.
+    /// Replaces a payload reference with the complete entry.
     async fn whole(&self, named: Payload, reference: Reference) -> io::Result<Payload> {
         let Payload::Normal(data) = &named else {
             return Ok(named);
@@ -136,7 +136,7 @@ impl Host {
             return Ok(named);
         };
         let payloads = self.payloads.get();
-        let payloads = payloads.ok_or_else(|| io::Error::other("a group without payloads"))?;
+        let payloads = payloads.ok_or_else(|| io::Error::other("the group has no payload store"))?;
         let nodes = {
             let applied = self.applied();
             let nodes = applied.membership.membership().nodes();
@@ -149,10 +149,10 @@ impl Host {
         Ok(Payload::Normal(EntryData(Bytes::from(whole))))
     }
 
-    /// Runs `work` with the machine on its thread, after everything before it.
+    /// Runs `work` with the machine on its thread, after all earlier jobs.
     ///
     /// # Errors
-    /// Where it panicked.
+    /// Fails if `work` panics.
     pub async fn with<T, F>(self: &Arc<Self>, work: F) -> io::Result<T>
     where
         T: Send + 'static,
@@ -162,12 +162,12 @@ impl Host {
         self.lane.run(move || work(host.machine().as_mut())).await
     }
 
-    /// The units applied so far, and every change of it.
+    /// Subscribes to the number of applied entries.
     pub fn watch_applied(&self) -> watch::Receiver<u64> {
         self.applied_units.subscribe()
     }
 
-    /// What the store said where a write to it failed: the node cannot go on, and its log has the rest.
+    /// Returns the store's error if a write has failed. The node must then stop; the log still has the lost changes.
     pub fn failed_write(&self) -> Option<String> {
         self.failed_write.get().cloned()
     }
@@ -181,12 +181,12 @@ impl Host {
         }
     }
 
-    /// The last entry applied.
+    /// Returns the id of the last applied entry.
     pub fn last_applied(&self) -> Option<LogId> {
         self.applied().last
     }
 
-    /// Bytes of entries applied since the last snapshot of this process.
+    /// Returns the size of the entries applied since this process's last snapshot.
     pub fn bytes_since_snapshot(&self) -> u64 {
         self.bytes_since_snapshot.load(Ordering::Relaxed)
     }
@@ -199,7 +199,7 @@ impl Host {
         self.applied.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Applies entries as one unit. Answers leave after its commit.
+    /// Applies entries as one unit, and sends the responses after its commit.
     fn apply(&self, batch: Vec<EntryResponder<Config>>) -> Result<(), MachineError> {
         let mut machine = self.machine();
         let mut applied = self.applied().clone();
@@ -228,7 +228,7 @@ impl Host {
         Ok(())
     }
 
-    /// What is durable, as a snapshot; none where nothing is. May wait for the disk.
+    /// Returns the durable state as a snapshot, or `None` if nothing is durable yet. May block.
     fn snapshot(&self) -> Result<Option<Snapshot>, MachineError> {
         let bytes = self.bytes_since_snapshot.load(Ordering::Relaxed);
         let view = self.reader.view()?;
@@ -255,7 +255,7 @@ impl Host {
         let found = read_applied(machine.store().get(APPLIED_KEY)?.as_deref())?;
         if found.last != meta.last_log_id {
             return Err(MachineError::Broken(format!(
-                "a snapshot up to {:?} holds the state of {:?}",
+                "a snapshot up to {:?} contains the state of {:?}",
                 meta.last_log_id, found.last
             )));
         }
@@ -286,11 +286,11 @@ fn apply_entry(
     }
 }
 
-/// Makes what was applied up to a unit the first thing that a new group of one node has applied. The caller closes
+/// Rewrites a store's raft metadata for a new single-member group that has applied `unit` entries. The caller commits
 /// the unit.
 ///
 /// # Errors
-/// Where the store's record of before cannot be read.
+/// Fails if the previous metadata cannot be read.
 pub(crate) fn found(
     store: &mut dyn cluster::store::StateStore,
     unit: u64,
@@ -339,8 +339,7 @@ fn read_applied(bytes: Option<&[u8]>) -> Result<Applied, MachineError> {
 pub struct StateMachine(pub Arc<Host>);
 
 impl StateMachine {
-    /// The store's own view of what is durable. It is taken beside the applying thread, which never waits
-    /// for what the disk is writing.
+    /// Takes a snapshot of the durable state. It runs on a blocking thread, so that apply never waits for it.
     async fn snapshot(&self) -> io::Result<Option<Snapshot>> {
         let host = Arc::clone(&self.0);
         let taken = blocking::run(move || host.snapshot()).await?;
@@ -348,7 +347,7 @@ impl StateMachine {
         if taken.is_some() {
             return Ok(taken);
         }
-        // A view shows what is durable, and nothing is yet.
+        // Nothing is durable yet, so flush and try again.
         self.run("flush for a snapshot", |host| {
             Ok(host.machine().store().flush()?)
         })
@@ -383,7 +382,7 @@ impl StateMachine {
 }
 
 fn stopped(what: &'static str, error: &MachineError) -> io::Error {
-    tracing::error!(%error, what, "a group stops: its state machine failed");
+    tracing::error!(%error, what, "the state machine failed; the group stops on this node");
     io::Error::other(error.to_string())
 }
 
@@ -409,8 +408,8 @@ impl RaftStateMachine<Config> for StateMachine {
                     batch.push((entry, responder));
                     continue;
                 };
-                // In a unit of its own, so that no two large ones are in memory; after those before it,
-                // which say who else is in the group.
+                // Apply it in its own unit, so that only one large payload is in memory. Apply earlier entries first,
+                // because they may change the members that can provide it.
                 self.apply_unit(std::mem::take(&mut batch)).await?;
                 entry.payload = self.0.whole(entry.payload, reference).await?;
                 self.apply_unit(vec![(entry, responder)]).await?;
@@ -430,7 +429,7 @@ impl RaftStateMachine<Config> for StateMachine {
         snapshot: SnapshotData,
     ) -> io::Result<()> {
         let SnapshotData::Received(received) = snapshot else {
-            return Err(io::Error::other("a node's own view is not installed"));
+            return Err(io::Error::other("only a received snapshot can be installed"));
         };
         let meta = meta.clone();
         self.run("install a snapshot", move |host| {
@@ -450,7 +449,7 @@ impl RaftSnapshotBuilder<Config> for StateMachine {
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         match self.snapshot().await? {
             Some(snapshot) => Ok(snapshot),
-            None => Err(io::Error::other("nothing was applied yet")),
+            None => Err(io::Error::other("nothing has been applied yet")),
         }
     }
 }

@@ -1,14 +1,14 @@
-//! How much one shard does: what its entries bring, counted where they are applied, by the time at which they were
-//! proposed. The shard's machine comes before it, the report to all nodes and the rebalance after it. Guarantees: a
-//! replica that catches up, or reads its log after a start, tells what the shard does now; nothing that is decided
-//! inside a log depends on it. Left to others: what to do about it (`cluster::placement::even_by_load`).
+//! Measures a shard's commands per second, for status reports and rebalancing.
+//!
+//! Entries are counted by their timestamp, so a replica that is catching up or replaying still reports the current
+//! load. No replicated decision depends on it.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use cluster::{Command, Entry};
 
-/// Seconds over which it is measured: long enough to hide one burst, short enough to show a new state.
+/// The window in seconds: long enough to smooth a burst, short enough to follow a change.
 const WINDOW: u64 = 10;
 
 /// The counter of one replica.
@@ -17,14 +17,14 @@ pub struct Load(Mutex<Counts>);
 
 #[derive(Default)]
 struct Counts {
-    /// The stamp of the first entry that was counted: nothing is known of the time before it.
+    /// The timestamp of the first counted entry.
     since_ms: Option<u64>,
-    /// The last seconds with entries, and what these brought.
+    /// The command count of each recent second that had entries.
     seconds: VecDeque<(u64, u64)>,
 }
 
 impl Load {
-    /// Nothing yet.
+    /// Creates an empty counter.
     #[must_use]
     pub fn new() -> Arc<Self> {
         Arc::default()
@@ -34,7 +34,7 @@ impl Load {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Counts an entry: a message or another command each.
+    /// Counts an entry's commands. Each parcel of a delivery counts as one.
     pub(crate) fn count(&self, entry: &Entry) {
         let of = |command: &Command| match command {
             Command::Deliver(deliver) => deliver.parcels.len() as u64,
@@ -54,7 +54,7 @@ impl Load {
         }
     }
 
-    /// Commands in a second, over the last ten seconds before that time.
+    /// Returns the commands per second over the ten seconds before `now_ms`.
     #[must_use]
     pub fn per_second(&self, now_ms: u64) -> u64 {
         let counts = self.counts();
@@ -75,7 +75,7 @@ mod tests {
 
     use super::*;
 
-    /// When the test begins: now, for the shard.
+    /// The shard time at which the tests start.
     const NOW_MS: u64 = 1_700_000_000_000;
 
     fn entry(time_ms: u64, commands: usize) -> Entry {

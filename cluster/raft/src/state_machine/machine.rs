@@ -1,7 +1,6 @@
-//! What a group replicates: the port between raft's adapter and the pure core. `host`
-//! comes before it, `cluster`'s shard or system after it. Guarantees: all calls of one machine come
-//! from one thread at a time, in log order. Left to others: closing the store's unit and raft's own
-//! keys (`host`), what entries mean (`cluster`).
+//! The interface between raft's adapter (`host`) and the pure state machines of `cluster`.
+//!
+//! A machine is called by one thread at a time, in log order.
 
 use bytes::Bytes;
 use cluster::EntryStamp;
@@ -9,40 +8,40 @@ use cluster::store::StateStore;
 
 use crate::errors::MachineError;
 
-/// First byte of every key that raft's adapter keeps in a group's store beside the machine's own.
+/// The first byte of the keys that raft's adapter stores alongside the machine's own.
 pub const RAFT_KEY_PREFIX: u8 = cluster::keys::ADAPTER_PREFIX;
 
 /// A replicated state machine over a store.
 pub trait Machine: Send + 'static {
-    /// Applies the entry of unit `index` (1 for a log's first entry). The unit stays open. Gives
-    /// the encoded answer for whoever proposed it.
+    /// Applies the entry of unit `index` (1 for a log's first entry) without committing the unit. Returns the encoded
+    /// response for the proposer.
     ///
     /// # Errors
-    /// What stops the group.
+    /// Any error stops the group.
     fn apply(&mut self, index: u64, data: &[u8]) -> Result<Vec<u8>, MachineError>;
 
-    /// Says that the units up to `index` are committed: what they gave may leave the machine now.
+    /// Signals that the units up to `index` are committed, so that their actions and events may be published.
     fn committed(&mut self, index: u64);
 
-    /// Its store.
+    /// Returns the machine's store.
     fn store(&mut self) -> &mut dyn StateStore;
 
-    /// Begins anew from the store, whose content was replaced.
+    /// Reloads the machine after its store was replaced by a snapshot.
     ///
     /// # Errors
-    /// What stops the group.
+    /// Any error stops the group.
     fn reload(&mut self) -> Result<(), MachineError>;
 
-    /// This node leads the group from now on, or no longer.
+    /// Signals that this node has gained or lost leadership.
     ///
     /// # Errors
-    /// What stops the group.
+    /// Any error stops the group.
     fn set_leading(&mut self, leading: bool) -> Result<(), MachineError>;
 
-    /// The hash of its state.
+    /// Returns the hash of the state.
     ///
     /// # Errors
-    /// Where the store cannot be read.
+    /// Fails if the store cannot be read.
     fn state_hash(&mut self) -> Result<[u8; 32], MachineError>;
 }
 
@@ -68,35 +67,35 @@ pub struct Cost {
     pub instructions: u64,
 }
 
-/// What kind of entries a group takes.
+/// The commands and outcomes of a kind of group, and their encoding.
 pub trait Protocol: Send + Sync + 'static {
-    /// One thing to do.
+    /// A command.
     type Command: Send + Clone + 'static;
-    /// The answer to it.
+    /// The outcome of a command.
     type Outcome: Send + 'static;
 
-    /// An entry's bytes.
+    /// Encodes an entry.
     fn encode(stamp: EntryStamp, commands: Vec<Self::Command>) -> Result<Bytes, String>;
 
-    /// The end of an entry's bytes, behind `cluster::entry::encode_stamp`: its commands.
+    /// Encodes only the commands: the part of an entry after `cluster::entry::encode_stamp`.
     fn encode_commands(commands: &[Self::Command]) -> Result<Bytes, String>;
 
-    /// The outcomes that the machine encoded, one for each command.
+    /// Decodes the machine's response into one outcome per command.
     fn outcomes(bytes: &[u8]) -> Result<Vec<Self::Outcome>, String>;
 
-    /// About how many bytes a command has when encoded.
+    /// Returns the approximate encoded size of a command.
     fn size(command: &Self::Command) -> usize;
 
-    /// Whether a client asks for it, who can be told to come back. What shards and drivers propose is
-    /// never held back for want of room.
+    /// Returns whether the command comes from a client, which can retry. Only such commands are rejected while flushing
+    /// lags.
     fn is_of_client(command: &Self::Command) -> bool;
 
-    /// The kind and the budget of a slice of background work; `None` for other commands.
+    /// Returns the kind and the budget of a slice of background work, or `None` for other commands.
     fn slice(_command: &mut Self::Command) -> Option<(Background, &mut u64)> {
         None
     }
 
-    /// The cost of the entry with this answer.
+    /// Decodes the cost of an entry from the machine's response.
     fn cost(_answer: &[u8]) -> Cost {
         Cost::default()
     }

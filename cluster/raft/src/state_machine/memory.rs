@@ -1,8 +1,7 @@
-//! What the shards of a node may take of its memory: workers that stay decoded, and changes that the disk
-//! does not have yet. Shards ask it before each entry, proposers before clients' work. Guarantees: what
-//! is decoded shares one bound, evenly among the shards that are open; a disk that is behind is told to
-//! clients first, and makes apply wait where that does not help. Nothing that a command results in depends
-//! on it. Left to others: measuring (the shard, the store).
+//! The memory budget of a node's shards: cached workers and unflushed state.
+//!
+//! The worker cache is divided evenly among the open shards. If flushing lags, client requests are rejected first, and
+//! apply blocks if that is not enough. No command's result depends on the budget.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -12,10 +11,10 @@ use cluster::store::StoreProvider;
 
 use crate::limits::MemoryLimits;
 
-/// How soon a disk that was behind is looked at again.
+/// The polling interval while apply waits for the disk.
 const LOOK_AGAIN: Duration = Duration::from_millis(5);
 
-/// The memory of a node's shards.
+/// The memory budget of a node's shards.
 pub struct Memory {
     limits: MemoryLimits,
     stores: Arc<dyn StoreProvider>,
@@ -23,21 +22,21 @@ pub struct Memory {
     worker_bytes: AtomicUsize,
 }
 
-/// What the node's metrics say of it.
+/// The memory usage of a node's shards.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct MemoryStatistics {
-    /// Bytes of workers that are decoded, about.
+    /// The approximate size of the cached workers.
     pub worker_bytes: u64,
-    /// Bytes that they may take.
+    /// The limit of `worker_bytes`.
     pub worker_bytes_max: u64,
-    /// Bytes of changes that are not on disk yet.
+    /// The size of the unflushed state.
     pub unflushed_bytes: u64,
-    /// Bytes of them beyond which clients are pushed back.
+    /// The unflushed size above which client requests are rejected.
     pub unflushed_bytes_max: u64,
 }
 
 impl Memory {
-    /// For the shards over these stores.
+    /// Creates the budget for the shards in `stores`.
     #[must_use]
     pub fn new(limits: MemoryLimits, stores: Arc<dyn StoreProvider>) -> Arc<Self> {
         Arc::new(Self {
@@ -48,7 +47,7 @@ impl Memory {
         })
     }
 
-    /// A shard that is opened now has a share until what this returns is dropped.
+    /// Registers a shard, which has a share of the budget until the result is dropped.
     #[must_use]
     pub fn share(self: &Arc<Self>) -> Share {
         self.shards.fetch_add(1, Ordering::Relaxed);
@@ -58,22 +57,21 @@ impl Memory {
         }
     }
 
-    /// How many bytes the disk is behind, where that is so far that clients have to wait.
+    /// Returns the unflushed size if it is so large that client requests must be rejected.
     #[must_use]
     pub fn behind(&self) -> Option<u64> {
         let bytes = self.stores.unflushed_bytes();
         (bytes > self.limits.unflushed_bytes_max).then_some(bytes)
     }
 
-    /// Waits while the disk is so far behind that another entry would take memory beyond its bound. It
-    /// gets there only by work that no client's refusal holds back.
+    /// Waits while the unflushed state exceeds twice the limit, which only internal work can cause.
     pub async fn wait_for_disk(&self) {
         while self.stores.unflushed_bytes() > 2 * self.limits.unflushed_bytes_max {
             tokio::time::sleep(LOOK_AGAIN).await;
         }
     }
 
-    /// How much is taken.
+    /// Returns the current usage.
     #[must_use]
     pub fn statistics(&self) -> MemoryStatistics {
         MemoryStatistics {
@@ -92,17 +90,17 @@ pub struct Share {
 }
 
 impl Share {
-    /// Bytes that the workers of this shard may take now.
+    /// Returns the current limit of this shard's worker cache.
     #[must_use]
     pub fn worker_bytes_max(&self) -> usize {
         let shards = self.memory.shards.load(Ordering::Relaxed);
         self.memory.limits.worker_bytes_max / shards.max(1)
     }
 
-    /// Tells how many bytes they take.
+    /// Updates the size of this shard's worker cache.
     pub fn tell(&mut self, worker_bytes: usize) {
         let total = &self.memory.worker_bytes;
-        // The total is right again after both, whatever others do between them.
+        // Concurrent updates commute, so the total is correct after both steps.
         total.fetch_add(worker_bytes, Ordering::Relaxed);
         total.fetch_sub(self.worker_bytes, Ordering::Relaxed);
         self.worker_bytes = worker_bytes;

@@ -1,9 +1,8 @@
-//! What applies committed entries. Raft's core comes before it; leadership, and whoever waits for news, after it.
-//! Guarantees: entries are applied in the order of the log, on a thread of their group; what a machine gives leaves it
-//! only after the commit. Left to others: what entries mean (`cluster`), what a leader does with what they give.
+//! Applies committed entries, in log order, on the group's apply thread. Actions and events are published only after
+//! the store has committed them.
 //!
-//! Inside: `host` is openraft's side of it; `machine` the port to the pure core, with `shard` and `system` behind it;
-//! `agreement` says whether this replica's state is that of the others.
+//! `host` adapts a `machine` to openraft. `shard` and `system` are the two machines, and `agreement` compares a
+//! replica's state with the others'.
 
 pub mod activity;
 pub mod agreement;

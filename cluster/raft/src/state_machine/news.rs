@@ -1,7 +1,6 @@
-//! News of a shard for those who wait: turns done, runs ended, values emitted. The shard's machine
-//! publishes on every replica; gateways and event streams listen. Guarantees: news follow the commit
-//! of what they tell; each listener gets them in log order. Left to others: what was missed (a
-//! listener that lags is told so, and reads the state).
+//! Publishes a shard's events (turns, ended runs, outputs and replies) to local subscribers, on every replica.
+//!
+//! Events follow their commit and arrive in log order. A subscriber that lags gets an error and must read the state.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -12,21 +11,21 @@ use tokio::sync::broadcast;
 use tokio::sync::broadcast::error::{RecvError, TryRecvError};
 use transport::{Address, MessageId};
 
-/// One piece of news.
+/// An event of a shard.
 #[derive(Debug, Clone, PartialEq)]
 pub enum News {
-    /// A turn was done.
+    /// A turn was executed.
     Turn(Arc<TurnNews>),
     /// A run ended.
     RunEnded(Arc<RunEnded>),
     /// A root instance emitted a value.
     Output(Arc<OutputNews>),
-    /// The client of a message has a reply.
+    /// A client's message has a reply.
     Replied(MessageId),
 }
 
 impl News {
-    /// The news in an action, where it is one that somebody may wait for.
+    /// Returns the event for an action, if it has one.
     #[must_use]
     pub fn of(action: &Action) -> Option<Self> {
         match action {
@@ -39,18 +38,18 @@ impl News {
     }
 }
 
-/// What one listener wants to hear of.
+/// A subset of a shard's events.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Topic {
     /// The turn of a message.
     Turn(MessageId),
     /// The ends of an instance's runs.
     Ends(Address),
-    /// What an instance emits.
+    /// The outputs of an instance.
     Output(Address),
-    /// The turns of an instance and the ends of its runs: what its history gets.
+    /// The turns of an instance and the ends of its runs, as recorded in its history.
     Steps(Address),
-    /// The reply to the client of a message.
+    /// The reply to a client's message.
     Reply(MessageId),
 }
 
@@ -71,26 +70,26 @@ impl Topic {
     }
 }
 
-/// News that a listener of one topic may be behind.
+/// The number of events by which a topic's subscriber may lag.
 const TOPIC_CAPACITY: usize = 16;
 
-/// Where a shard's news are published. A listener of one topic costs nothing to others: each piece of
-/// news is looked up once, however many listen to something else.
+/// Distributes a shard's events. Subscribers are indexed by topic, so the cost of an event does not depend on the
+/// subscribers of other topics.
 pub struct NewsBoard {
     sender: broadcast::Sender<News>,
     topics: Mutex<BTreeMap<Topic, broadcast::Sender<News>>>,
 }
 
-/// Hears the news of one topic.
+/// A subscription to one topic.
 pub struct TopicNews {
     board: Arc<NewsBoard>,
     topic: Topic,
-    // Always there until it is dropped.
+    // `None` only during drop.
     news: Option<broadcast::Receiver<News>>,
 }
 
 impl NewsBoard {
-    /// A board on which a listener may be `capacity` news behind.
+    /// Creates a board whose subscribers may lag by `capacity` events.
     #[must_use]
     pub fn new(capacity: usize) -> Arc<Self> {
         let (sender, _) = broadcast::channel(capacity.max(1));
@@ -102,34 +101,34 @@ impl NewsBoard {
         self.topics.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Tells everybody who listens.
+    /// Sends an event to its subscribers.
     pub fn publish(&self, news: News) {
         let topics = self.topics();
         if !topics.is_empty() {
             let topics_of = Topic::of(&news).into_iter().flatten();
             for listeners in topics_of.filter_map(|topic| topics.get(&topic)) {
-                // An error means that the last listener is just going.
+                // An error means that the last subscriber is being dropped.
                 let _ = listeners.send(news.clone());
             }
         }
         drop(topics);
-        // An error means that nobody listens.
+        // An error means that there are no subscribers.
         let _ = self.sender.send(news);
     }
 
-    /// Whether anybody listens.
+    /// Returns whether there are any subscribers.
     #[must_use]
     pub fn is_watched(&self) -> bool {
         self.sender.receiver_count() > 0 || !self.topics().is_empty()
     }
 
-    /// All news from now on.
+    /// Subscribes to all future events.
     #[must_use]
     pub fn subscribe(&self) -> broadcast::Receiver<News> {
         self.sender.subscribe()
     }
 
-    /// The news of one topic from now on.
+    /// Subscribes to the future events of one topic.
     #[must_use]
     pub fn listen(self: &Arc<Self>, topic: Topic) -> TopicNews {
         let mut topics = self.topics();
@@ -145,10 +144,10 @@ impl NewsBoard {
 }
 
 impl TopicNews {
-    /// The next piece of news, where it was told already.
+    /// Returns the next event without waiting.
     ///
     /// # Errors
-    /// `Empty` where it was not, `Lagged` where this listener missed some.
+    /// `Empty` if there is none, `Lagged` if this subscriber missed events.
     pub fn try_next(&mut self) -> Result<News, TryRecvError> {
         match &mut self.news {
             Some(news) => news.try_recv(),
@@ -156,10 +155,10 @@ impl TopicNews {
         }
     }
 
-    /// The next piece of news.
+    /// Waits for the next event.
     ///
     /// # Errors
-    /// `Lagged` where this listener missed some.
+    /// `Lagged` if this subscriber missed events.
     pub async fn next(&mut self) -> Result<News, RecvError> {
         match &mut self.news {
             Some(news) => news.recv().await,
@@ -170,7 +169,7 @@ impl TopicNews {
 
 impl Drop for TopicNews {
     fn drop(&mut self) {
-        // First, so that the last to go sees that nobody is left.
+        // Drop the receiver first, so that the last subscriber sees a count of zero.
         self.news = None;
         let mut topics = self.board.topics();
         if topics

@@ -1,7 +1,7 @@
-//! A shard as a group's machine. `host` comes before it, the shard of `cluster` inside it,
-//! the driver and those who wait for news after it. Guarantees: actions leave only after their unit
-//! is committed, in log order, and only while this node leads; a new leader's first batch is
-//! derived from state; an entry that cannot be read stops the group. Left to others: doing them.
+//! Runs a shard as a group's state machine.
+//!
+//! Actions reach the driver in log order, after their unit is committed, and only while this node is the leader. A new
+//! leader's first actions are derived from the state. An undecodable entry stops the group.
 
 use std::sync::Arc;
 
@@ -22,66 +22,66 @@ use crate::ports::Clock;
 use bytes::Bytes;
 use cluster::Command;
 
-/// About what an outcome takes when encoded.
+/// The approximate encoded size of an outcome.
 const OUTCOME_BYTES: usize = 64;
 
-/// What the driver is told, in log order.
+/// An event for the driver. Events arrive in log order.
 #[derive(Debug)]
 pub enum DriverEvent {
-    /// This node leads from now on; this is all that is owed.
+    /// This node has become the leader. Contains all pending actions.
     Lead(Vec<Action>),
-    /// What one unit gave, and when it was applied (nanoseconds since 1970).
+    /// The actions of one committed unit.
     Actions {
-        /// In order.
+        /// The actions, in order.
         actions: Vec<Action>,
-        /// Before the unit's first entry.
+        /// The time before the unit's first entry, in Unix nanoseconds.
         start_unix_nanos: u64,
-        /// After its last.
+        /// The time after its last entry.
         end_unix_nanos: u64,
     },
-    /// This node does not lead any more.
+    /// This node is no longer the leader.
     Unlead,
 }
 
-/// What a shard's machine works with.
+/// The dependencies of a shard's state machine.
 #[derive(Clone)]
 pub struct MachineParts {
-    /// Counts what is applied.
+    /// The load counter.
     pub load: Arc<Load>,
-    /// Runs turns.
+    /// The engine that runs turns.
     pub engine: Arc<dyn Engine>,
-    /// Tells the driver.
+    /// The channel to the driver.
     pub events: mpsc::UnboundedSender<DriverEvent>,
-    /// Tells those who wait.
+    /// The board for subscribers.
     pub news: Arc<NewsBoard>,
-    /// For spans.
+    /// The clock for spans and costs.
     pub clock: Arc<dyn Clock>,
-    /// Follows the stamps.
+    /// The shard time, which follows the applied timestamps.
     pub time: Arc<ShardTime>,
-    /// Where this replica stands in the agreement.
+    /// This replica's status in the comparison of state hashes.
     pub standing: Arc<Standing>,
-    /// What it may take of the node's memory.
+    /// The node's memory budget.
     pub memory: Arc<Memory>,
 }
 
-/// A shard with what it gave and did not hand over yet.
+/// A shard, with the actions that it has not published yet.
 pub struct ShardMachine {
     shard: Option<Shard>,
     identity: ShardIdentity,
     parts: MachineParts,
     share: Share,
     leading: bool,
-    /// Whether the driver was told to act: while this node leads, and the shard has not stopped.
+    /// Whether the driver is active: this node is the leader and the shard has not halted.
     driving: bool,
     given: Vec<Action>,
     start_unix_nanos: u64,
 }
 
 impl ShardMachine {
-    /// The shard over its store.
+    /// Opens the shard in `store`.
     ///
     /// # Errors
-    /// Where the store cannot be read or holds another shard.
+    /// Fails if the store cannot be read or contains another shard.
     pub fn open(
         identity: ShardIdentity,
         store: Box<dyn StateStore>,
@@ -100,7 +100,7 @@ impl ShardMachine {
         })
     }
 
-    /// A handle for queries.
+    /// Returns a reader for queries.
     pub fn reader(&mut self) -> Arc<dyn StateReader> {
         self.store().reader()
     }
@@ -108,10 +108,10 @@ impl ShardMachine {
     fn shard(&mut self) -> &mut Shard {
         self.shard
             .as_mut()
-            .expect("a shard is only away while its snapshot is installed")
+            .expect("the shard is absent only while a snapshot is being installed")
     }
 
-    /// Keeps the hash of a checkpoint, and compares it with a verdict.
+    /// Updates the agreement status after a checkpoint, a verdict or a new incarnation.
     fn take_stand(
         &mut self,
         index: u64,
@@ -138,7 +138,7 @@ impl ShardMachine {
         Ok(())
     }
 
-    /// Gives away what was applied.
+    /// Publishes the pending actions to the subscribers and the driver.
     fn give_away(&mut self) {
         if self.given.is_empty() {
             return;
@@ -159,7 +159,7 @@ impl ShardMachine {
         }
     }
 
-    /// Lets the driver act while this node leads and the shard has not stopped.
+    /// Starts or stops the driver to match the leadership and the shard's status.
     fn drive(&mut self) -> Result<(), MachineError> {
         let leading = self.leading;
         let shard = self.shard();
@@ -179,12 +179,12 @@ impl ShardMachine {
     }
 
     fn tell(&self, event: DriverEvent) {
-        // No driver: the group is being closed.
+        // The driver is gone if the group is closing.
         let _ = self.parts.events.send(event);
     }
 }
 
-/// Opens the shard, and tells what follows it where it stands.
+/// Opens the shard and initialises the shard time and the agreement status from it.
 fn begin(
     identity: ShardIdentity,
     store: Box<dyn StateStore>,
@@ -210,7 +210,7 @@ impl Machine for ShardMachine {
         if self.given.is_empty() {
             self.start_unix_nanos = self.parts.clock.unix_nanos();
         }
-        // Turns are told only where somebody listens: they cost.
+        // Turn events are costly, so produce them only for a leader or a subscriber.
         let observed = self.leading || self.parts.news.is_watched();
         let worker_bytes_max = self.share.worker_bytes_max();
         let start_nanos = self.parts.clock.monotonic_nanos();
@@ -232,14 +232,14 @@ impl Machine for ShardMachine {
         self.take_stand(index, &entry, &applied.outcomes)?;
         self.given.extend(applied.actions);
         let outcomes = Vec::with_capacity(OUTCOME_BYTES * applied.outcomes.len() + 24);
-        // The answer goes only to this node's proposer, so it may depend on the clock.
+        // The response goes only to this node's proposer, so it may depend on the clock.
         postcard::to_extend(&(cost, &applied.outcomes), outcomes).map_err(broken)
     }
 
     fn committed(&mut self, _index: u64) {
         self.give_away();
         if let Err(error) = self.drive() {
-            tracing::error!(shard = %self.identity.shard, %error, "what a shard owes cannot be read");
+            tracing::error!(shard = %self.identity.shard, %error, "cannot read the shard's pending actions");
         }
     }
 
@@ -252,7 +252,7 @@ impl Machine for ShardMachine {
         let shard = self
             .shard
             .take()
-            .expect("a shard is only away while its snapshot is installed");
+            .expect("the shard is absent only while a snapshot is being installed");
         let store = shard.into_store();
         self.shard = Some(begin(self.identity, store, &self.parts)?);
         Ok(())
@@ -268,7 +268,7 @@ impl Machine for ShardMachine {
     }
 }
 
-/// Entries of a shard.
+/// The protocol of a shard.
 #[derive(Debug, Clone, Copy)]
 pub struct ShardProtocol;
 

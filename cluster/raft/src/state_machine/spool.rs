@@ -1,7 +1,6 @@
-//! Keeps a snapshot on disk while it arrives. The network comes before it, chunk by chunk, the state
-//! machine that installs it after it. Guarantees: no more than one chunk is in memory; what is read
-//! back is what was written, or an error; the files go with the spool, and what a crash left goes
-//! with the next start. Left to others: durability (the store that the snapshot goes into).
+//! Buffers an incoming snapshot on disk, with one chunk in memory at a time.
+//!
+//! Chunks are checksummed but not flushed. The files are removed on drop, or at the next start after a crash.
 
 use std::io;
 use std::sync::Arc;
@@ -14,16 +13,16 @@ use crate::limits::SPOOL_FILE_BYTES;
 use crate::ports::disk::{Disk, DiskFile, Fill};
 use crate::rpc::encoding;
 
-/// Before each chunk: its length and checksum.
+/// The size of a chunk's length and checksum.
 const HEAD_BYTES: usize = 8;
 
-/// Tells the spools of this process apart.
+/// The source of spool ids.
 static SPOOLS: AtomicU64 = AtomicU64::new(1);
 
-/// Removes what a crash left behind. Only for the start, before anything is received.
+/// Removes the files left by a crash. Call it only at startup.
 ///
 /// # Errors
-/// What the disk reports.
+/// Any I/O error.
 pub fn sweep(disk: &dyn Disk) -> io::Result<()> {
     for name in disk.list()? {
         disk.remove(&name)?;
@@ -31,7 +30,7 @@ pub fn sweep(disk: &dyn Disk) -> io::Result<()> {
     Ok(())
 }
 
-/// One of its files.
+/// One file of a spool.
 struct Part {
     name: String,
     file: Arc<dyn DiskFile>,
@@ -39,7 +38,7 @@ struct Part {
     used_bytes: u64,
 }
 
-/// A snapshot on disk: chunks of pairs, in the order in which they came.
+/// A snapshot on disk, as chunks of pairs in arrival order.
 pub struct Spool {
     disk: Arc<dyn Disk>,
     number: u64,
@@ -48,7 +47,7 @@ pub struct Spool {
 }
 
 impl Spool {
-    /// An empty one in that folder, which leaves so many bytes free on its disk.
+    /// Creates an empty spool that leaves `free_bytes_min` free on `disk`.
     #[must_use]
     pub fn new(disk: Arc<dyn Disk>, free_bytes_min: u64) -> Self {
         Self {
@@ -62,7 +61,7 @@ impl Spool {
     /// Appends a chunk. Blocks.
     ///
     /// # Errors
-    /// `StorageFull` where little is free on the disk, else what it reports.
+    /// `StorageFull` if the disk has too little free space, or another I/O error.
     pub fn append(&mut self, pairs: &[Pair]) -> io::Result<()> {
         let chunk = encoding::encode(&pairs);
         let length = u32::try_from(chunk.len()).map_err(|_| io::ErrorKind::InvalidInput)?;
@@ -81,7 +80,7 @@ impl Spool {
         Ok(())
     }
 
-    /// Adds a file. Its room is reserved, so a full disk is noticed here.
+    /// Adds a preallocated file, so a full disk is detected here.
     fn grow(&mut self, room_bytes: u64) -> io::Result<()> {
         if self.disk.free_bytes()? < room_bytes.saturating_add(self.free_bytes_min) {
             return Err(io::ErrorKind::StorageFull.into());
@@ -97,7 +96,7 @@ impl Spool {
         Ok(())
     }
 
-    /// All pairs, read from disk a chunk at a time. Ends with the first error.
+    /// Iterates over all pairs, reading one chunk at a time. Stops after the first error.
     #[must_use]
     pub fn pairs(&self) -> Pairs<'_> {
         Pairs {
@@ -109,7 +108,7 @@ impl Spool {
         }
     }
 
-    /// The next chunk from a place in a part; none at that part's end.
+    /// Reads the chunk at `offset` and returns it with the next offset, or `None` at the end of the file.
     fn read(part: &Part, offset: u64) -> Result<Option<(Bytes, u64)>, StoreError> {
         let failed = |error: io::Error| source(&error);
         let left = part.used_bytes.saturating_sub(offset);
@@ -143,7 +142,7 @@ impl Drop for Spool {
     fn drop(&mut self) {
         for part in &self.parts {
             if let Err(error) = self.disk.remove(&part.name) {
-                tracing::warn!(file = part.name, %error, "a received snapshot is left behind until the next start");
+                tracing::warn!(file = part.name, %error, "failed to remove a snapshot file; it will be removed at the next start");
             }
         }
     }

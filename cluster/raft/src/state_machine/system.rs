@@ -1,6 +1,5 @@
-//! The system group's state as a group's machine. `host` comes before it, every part that
-//! asks who is a member and where a shard lives after it. Guarantees: what watchers see is
-//! committed; they see the last state, perhaps not each between. Left to others: acting on it.
+//! Runs the system state as a group's state machine. Watchers see only committed states, and may skip intermediate
+//! ones.
 
 use std::sync::Arc;
 
@@ -13,7 +12,7 @@ use super::machine::{Machine, Protocol};
 use crate::clock::ShardTime;
 use crate::errors::MachineError;
 
-/// The system state over its store.
+/// The state machine of the system group.
 pub struct SystemMachine {
     system: Option<System>,
     states: watch::Sender<Arc<SystemState>>,
@@ -22,11 +21,11 @@ pub struct SystemMachine {
 }
 
 impl SystemMachine {
-    /// The state in that store; `states` gets it now and after every change, unless its version is below
-    /// `version_min`. `time` gets its time.
+    /// Opens the state in `store`. It is published to `states` now and after every change, unless its version is below
+    /// `version_min`.
     ///
     /// # Errors
-    /// Where the store cannot be read.
+    /// Fails if the store cannot be read.
     pub fn open(
         store: Box<dyn StateStore>,
         states: watch::Sender<Arc<SystemState>>,
@@ -48,7 +47,7 @@ impl SystemMachine {
     fn system(&mut self) -> &mut System {
         self.system
             .as_mut()
-            .expect("the state is only away while its snapshot is installed")
+            .expect("the state is absent only while a snapshot is being installed")
     }
 
     fn publish(&mut self) {
@@ -84,7 +83,7 @@ impl Machine for SystemMachine {
         let system = self
             .system
             .take()
-            .expect("the state is only away while its snapshot is installed");
+            .expect("the state is absent only while a snapshot is being installed");
         self.system = Some(System::open(system.into_store()).map_err(broken)?);
         self.publish();
         let now_ms = self.system().state().time_ms;
@@ -101,7 +100,7 @@ impl Machine for SystemMachine {
     }
 }
 
-/// Entries of the system group.
+/// The protocol of the system group.
 #[derive(Debug, Clone, Copy)]
 pub struct SystemProtocol;
 

@@ -8,18 +8,18 @@ use crate::errors::group_name;
 use crate::heartbeat::Health;
 use crate::types::{DIVERGED, NodeId, Problem, SYSTEM, group_of};
 
-/// Problems in one report, at most. Every node receives it twice a second.
+/// The maximum number of problems in a report, which every node receives twice a second.
 const PROBLEMS_MAX: usize = 20;
 
 impl Overview {
-    /// All groups of the cluster.
+    /// Returns all groups of the cluster.
     pub(crate) fn groups(&self) -> Vec<GroupId> {
         let shards = self.router.states.borrow().shard_count;
         let shards = (0..shards).map(|shard| group_of(ShardId(shard)));
         std::iter::once(SYSTEM).chain(shards).collect()
     }
 
-    /// The health of this node.
+    /// Returns the health of this node.
     pub(crate) fn health(&self) -> Health {
         let groups = self.groups();
         let mut damaged = self.repairs.damaged(&groups);
@@ -61,7 +61,7 @@ impl Overview {
         }
     }
 
-    /// The health of any member; `None` if it is silent or runs a release that does not report it.
+    /// Returns a member's health, or `None` if it is silent or runs a release that does not report it.
     pub(super) fn health_of(&self, node: NodeId) -> Option<Health> {
         let router = &self.router;
         match node == router.endpoint.local {

@@ -1,6 +1,6 @@
-//! The cluster as one node knows it: members, shards, moves. The shard map, this node's replicas and
-//! the reports of the others come before it; the gateway, for people, after it. Guarantees: an answer
-//! without asking anybody, so that it comes also where others are down. Left to others: showing it.
+//! The cluster status as known to one node: members, shards and moves.
+//!
+//! It is built only from local state and heartbeats, so it is available while other nodes are down.
 
 mod health;
 mod overview;
@@ -16,111 +16,110 @@ use crate::types::{NodeId, Problem};
 pub(crate) use overview::Overview;
 pub use overview::ProblemSource;
 
-/// One replica, as this node knows it.
+/// The status of a shard.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ShardStatus {
     /// The shard.
     pub shard: ShardId,
-    /// Which incarnation of it.
+    /// The shard's incarnation.
     pub incarnation: Incarnation,
-    /// Who leads it.
+    /// Its leader, if known.
     pub leader: Option<NodeId>,
-    /// The nodes that hold it.
+    /// The nodes that have a replica.
     pub replicas: Vec<NodeId>,
-    /// Units applied: here where a replica is here, else as its leader reported.
+    /// The applied entries of the local replica, or else as reported by the leader.
     pub applied: u64,
-    /// The hash of the state now where a replica is here, else of the leader's last checkpoint.
+    /// The current state hash of the local replica, or else the hash of the leader's last checkpoint.
     pub state_hash: Option<StateHash>,
-    /// The unit of the last checkpoint that the replicas gave a verdict on, and what the majority
-    /// said there; no hash where there was no majority, and the shard has stopped.
+    /// The unit of the last verdict and the majority's hash. The hash is absent if there was no majority and the shard
+    /// has halted.
     pub agreed: Option<(u64, Option<StateHash>)>,
-    /// Nodes whose replica was found to differ and does not take part until it begins anew.
+    /// The nodes whose replica has diverged and is quarantined.
     pub fenced: Vec<NodeId>,
     /// Nodes whose replica is damaged, has stopped or is being rebuilt.
     pub damaged: Vec<NodeId>,
-    /// Messages and other commands that it took in a second, lately.
+    /// The recent commands per second.
     pub load: u64,
-    /// The move of it that is under way.
+    /// The move in progress, if any.
     pub moving: Option<Moving>,
-    /// Where it was asked to be.
+    /// The requested placement, if any.
     pub place: Option<Place>,
-    /// Replicas that catch up.
+    /// The replicas that are catching up.
     pub behind: Vec<Behind>,
 }
 
-/// A replica that catches up with its leader.
+/// A replica that is catching up with its leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Behind {
     /// The node that holds it.
     pub node: NodeId,
-    /// Units that it has not applied yet, of what its leader has.
+    /// The number of entries by which it lags.
     pub units: u64,
-    /// Bytes that came so far of a snapshot that it is being sent.
+    /// The bytes received so far of an incoming snapshot.
     pub snapshot_bytes: Option<u64>,
 }
 
-/// A move under way.
+/// A move in progress.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Moving {
     /// The move.
     pub step: Move,
-    /// Why it is made; none where its decision is not known here yet.
+    /// The reason for the move, if known to this node.
     pub reason: Option<Reason>,
-    /// How much of the log a replica that is added has, of 100, as it reported last.
+    /// The percentage of the log that a new replica last reported as applied.
     pub percent: Option<u64>,
 }
 
-/// One member, as this node knows it.
+/// The status of a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeStatus {
     /// The member.
     pub member: Member,
-    /// How long it has been silent; zero for this node.
+    /// The time since its last report; zero for this node.
     pub silence: Duration,
     /// Whether it counts as silent.
     pub is_silent: bool,
-    /// Whether it found that its clock is not that of the others, and leads nothing.
+    /// Whether its clock is skewed beyond the limit, so that it should lead nothing.
     pub has_wrong_clock: bool,
-    /// How far its clock is ahead of the median of the nodes, in milliseconds; none where that was
-    /// not heard lately.
+    /// How far its clock is ahead of the median, in milliseconds, if it reported recently.
     pub clock_ahead_ms: Option<i64>,
-    /// Shards that it leads.
+    /// The number of shards that it leads.
     pub leads: u32,
-    /// Shards of which it holds a replica.
+    /// The number of its shard replicas.
     pub replicas: u32,
-    /// Messages and other commands that the shards took in a second that it leads.
+    /// The commands per second of the shards that it leads.
     pub load: u64,
-    /// What is wrong on it, by its own report.
+    /// The problems that it reports.
     pub problems: Vec<Problem>,
 }
 
-/// One replica, as it was heard last.
+/// The last reported status of a replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReplicaStatus {
     /// The node that holds it.
     pub node: NodeId,
-    /// How long that node has been silent; zero for this one.
+    /// The time since that node's last report; zero for this node.
     pub silence: Duration,
     /// Whether it counts as silent.
     pub is_silent: bool,
-    /// Whether it was found to differ and does not take part.
+    /// Whether it has diverged and is quarantined.
     pub is_fenced: bool,
-    /// Units applied, all of them committed; none where it was never heard.
+    /// The number of applied entries, if it was ever reported.
     pub applied: Option<u64>,
-    /// Units that its log holds, whether committed or not.
+    /// The length of its log, including uncommitted entries.
     pub held: Option<u64>,
 }
 
-/// The cluster, as this node knows it.
+/// The status of the cluster, as known to this node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Status {
     /// This node.
     pub local: NodeId,
     /// The cluster.
     pub cluster: Option<ClusterId>,
-    /// Whether this node was removed from it: what else is said here is old then.
+    /// Whether this node was removed from the cluster, in which case the other fields are stale.
     pub is_removed: bool,
-    /// Whether this node has no connection to the bus, so that it may hear none of the others.
+    /// Whether this node is disconnected from the bus, so that other nodes may only appear silent.
     pub is_off_bus: bool,
     /// All members.
     pub nodes: Vec<NodeStatus>,

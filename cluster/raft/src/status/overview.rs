@@ -1,6 +1,4 @@
-//! What this node sees of the cluster, and of itself. The shard map, the replicas here and the reports of the others
-//! come before it; `Status`, placement and this node's own report after it. Guarantees: it asks nobody. Left to
-//! others: what follows from it.
+//! Builds the cluster status from the shard map, the local replicas and the heartbeats, without sending any request.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -20,17 +18,17 @@ use crate::replication::repairs::Repairs;
 use crate::routing::Router;
 use crate::types::{NodeId, Problem, group_of};
 
-/// Units behind its leader from which on a replica is said to catch up: more than what reports of two nodes, half
-/// a second apart, differ by under load.
+/// The lag in entries above which a replica is shown as catching up. It exceeds the difference between two reports
+/// taken half a second apart under load.
 const BEHIND_UNITS: u64 = 2_000;
 
 /// Lists the current problems of the parts of a node above this crate.
 pub type ProblemSource = Box<dyn Fn() -> Vec<Problem> + Send + Sync>;
 
-/// Where a node looks.
+/// The sources of this node's view of the cluster.
 pub(crate) struct Overview {
     pub(crate) router: Arc<Router>,
-    /// Replicas here that must not take part.
+    /// The local replicas that must not participate.
     pub(crate) quarantine: Arc<Quarantine>,
     pub(crate) log: Log,
     pub(crate) time: Arc<NodeTime>,
@@ -39,7 +37,7 @@ pub(crate) struct Overview {
 }
 
 impl Overview {
-    /// The cluster, with the hashes of this node's replicas now.
+    /// Returns the cluster status, with the current state hashes of the local replicas.
     pub(crate) async fn status(&self) -> Status {
         let state = Arc::clone(&self.router.states.borrow());
         let mut shards = Vec::with_capacity(state.shards.len());
@@ -109,7 +107,7 @@ impl Overview {
         }
     }
 
-    /// The last verdict on a shard that anybody knows of.
+    /// Returns the newest verdict on `shard` that any node has reported.
     fn agreed(&self, shard: ShardId) -> Option<(u64, Option<StateHash>)> {
         let own = self.router.local(shard);
         let own = own.map(|local| agreed(&local.standing.agreement()));
@@ -121,7 +119,7 @@ impl Overview {
         all.flatten().max_by_key(last)
     }
 
-    /// The nodes whose replica of a shard was found to differ and does not take part.
+    /// Returns the nodes whose replica of `shard` is quarantined.
     pub(crate) fn quarantined(&self, shard: ShardId) -> Vec<NodeId> {
         let own = self.quarantine.holds(shard);
         let own = own.then_some(self.router.endpoint.local);
@@ -132,7 +130,7 @@ impl Overview {
             .collect()
     }
 
-    /// The replicas that catch up, by what nodes reported last.
+    /// Returns the replicas that are catching up, according to the latest reports.
     fn behind(&self, shard: ShardId, assignment: &ShardAssignment) -> Vec<Behind> {
         let router = &self.router;
         let Some(most) = router
@@ -161,7 +159,7 @@ impl Overview {
         assignment.replicas.iter().filter_map(of).collect()
     }
 
-    /// Units of a shard that a node has applied, where that is known.
+    /// Returns the number of entries of `shard` that `node` has applied, if known.
     fn applied(&self, node: NodeId, shard: ShardId) -> Option<u64> {
         let router = &self.router;
         match node == router.endpoint.local {
@@ -219,7 +217,7 @@ impl Overview {
         }
     }
 
-    /// The replicas of a shard.
+    /// Returns the status of each replica of `shard`.
     pub(crate) fn replicas(&self, shard: ShardId) -> Vec<ReplicaStatus> {
         let router = &self.router;
         let state = router.states.borrow();
@@ -249,7 +247,7 @@ impl Overview {
         assignment.map_or_else(Vec::new, |one| one.replicas.iter().map(of).collect())
     }
 
-    /// How far a replica is that is added: what it reported as applied, of what its leader did.
+    /// Returns a new replica's applied entries as a percentage of its leader's.
     fn percent(&self, step: Move) -> Option<u64> {
         let Move::AddReplica { shard, node } = step else {
             return None;

@@ -1,5 +1,4 @@
-//! A replica whose state is not what the majority has. The agreement of replicas finds it; the record of its quarantine
-//! keeps it, and errors tell it. Left to others: what follows from it (`replicas::quarantine`).
+//! The record of a replica whose state differs from the majority's.
 
 use cluster::StateHash;
 use serde::{Deserialize, Serialize};
@@ -7,10 +6,10 @@ use transport::ShardId;
 
 use super::NodeId;
 
-/// The code under which a replica stops that differs from the majority.
+/// The error code of a diverged replica.
 pub const DIVERGED: &str = "E-diverged";
 
-/// A replica whose state is not what the majority has.
+/// A replica whose state differs from the majority's.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Divergence {
     /// The shard.
@@ -21,12 +20,12 @@ pub struct Divergence {
     pub own: StateHash,
     /// The hash that the majority computed.
     pub majority: StateHash,
-    /// What each replica said that the verdict knows of.
+    /// The hashes of all replicas in the verdict.
     pub said: Vec<(NodeId, StateHash)>,
 }
 
 impl Divergence {
-    /// The index of the checkpoint's entry.
+    /// Returns the index of the checkpoint's entry.
     #[must_use]
     pub fn index(&self) -> u64 {
         self.unit.saturating_sub(1)

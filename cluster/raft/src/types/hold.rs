@@ -1,33 +1,33 @@
-//! What the node that makes a backup asks of the nodes that hold a part of it. Left to others: holding (`backup`).
+//! The requests that a backup's coordinator sends to the nodes that hold its data.
 
 use serde::{Deserialize, Serialize};
 use transport::ShardId;
 
-/// What is asked of a node that holds something for a backup.
+/// A request to a node that holds data for a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HoldRequest {
-    /// The number that the backup's cut has.
+    /// The number of the backup's cut.
     pub backup: u64,
-    /// What to do.
+    /// The step to perform.
     pub step: Step,
 }
 
-/// One thing to do for a backup.
+/// A step of a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Step {
     /// Hold a view of this node's replica of a shard.
     View(ShardId),
     /// Add the entries up to the cut, once they are applied.
     Tail(ShardId),
-    /// Give some bytes of what is held of a group; none at the end.
+    /// Return some bytes of a group's section, or none at the end.
     Read {
         /// The group.
         group: u32,
-        /// The first byte wanted.
+        /// The offset of the first byte.
         offset: u64,
     },
-    /// Hold on.
+    /// Renew the hold.
     Keep,
-    /// Let everything go.
+    /// Release the hold.
     Release,
 }

@@ -1,7 +1,6 @@
-//! The types that every raft group of this project is built with. They come before everything
-//! else in this crate: the log stores `EntryData`, the network carries it, the state machine
-//! answers with `AppliedEntry`. Guarantees: the encoding on disk and on the wire never depends on
-//! them (`log::encoding` has its own). What the bytes mean is left to `cluster`.
+//! The types that all raft groups share, including openraft's type configuration.
+//!
+//! The formats on disk and on the wire do not depend on openraft's types; see `log::encoding` and `rpc::encoding`.
 
 mod divergence;
 mod hold;
@@ -30,40 +29,41 @@ pub use proposal::Proposal;
 /// The system group.
 pub const SYSTEM: GroupId = GroupId(0);
 
-/// The group of a shard.
+/// Returns the group of a shard.
 #[must_use]
 pub fn group_of(shard: ShardId) -> GroupId {
     GroupId(shard.0 + 1)
 }
 
-/// Id of a node within its cluster. Made once, kept in the node's data folder, never reused.
+/// The id of a node. It is generated once, stored in the data directory, and never reused.
 pub type NodeId = u64;
 
 /// Bits of a node's id; see `records::identity`.
 const NODE_BITS: u32 = 48;
 
-/// Id of a replica within its group, which is what raft calls a node: the node, and how often it was given that shard
-/// before. Raft takes an id for one log for ever. A node that comes back with an empty log reads in the old entries who
-/// voted when they were written; under an id of its own it finds itself in none of them.
+/// The id of a replica, which raft calls a node: the node's id and the number of its earlier replicas of that shard.
+///
+/// Raft assumes that an id keeps its log forever. A node that gets a shard again starts with an empty log, and under
+/// its old id it would find itself as a voter in old membership entries.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct ReplicaId(u64);
 
 impl ReplicaId {
-    /// The replica of a node with that number: 0 for the first.
+    /// Returns the id of replica `number` on `node`. The first has number 0.
     #[must_use]
     pub const fn new(node: NodeId, number: u16) -> Self {
         Self((number as u64) << NODE_BITS | node)
     }
 
-    /// The node that holds it.
+    /// Returns the replica's node.
     #[must_use]
     pub const fn node(self) -> NodeId {
         self.0 & ((1 << NODE_BITS) - 1)
     }
 
-    /// Which replica of that node it is.
+    /// Returns the replica's number on its node.
     #[must_use]
     pub const fn number(self) -> u16 {
         (self.0 >> NODE_BITS) as u16
@@ -71,7 +71,7 @@ impl ReplicaId {
 }
 
 impl From<NodeId> for ReplicaId {
-    /// The first replica of a node.
+    /// Returns the first replica of a node.
     fn from(node: NodeId) -> Self {
         Self::new(node, 0)
     }
@@ -86,13 +86,13 @@ impl fmt::Display for ReplicaId {
     }
 }
 
-/// The leader of a term, as openraft's advanced mode has it: (term, replica).
+/// A leader id in openraft's advanced mode: term and replica.
 pub type LeaderId = leader_id_adv::LeaderId<u64, ReplicaId>;
 /// Id of an entry: leader and index.
 pub type LogId = openraft::LogId<LeaderId>;
-/// A vote, or the lead once `committed`.
+/// A vote. Once `committed`, it denotes an established leader.
 pub type Vote = openraft::impls::Vote<LeaderId>;
-/// What an entry holds: nothing, a command, or a membership.
+/// The content of an entry: blank, commands, or a membership.
 pub type Payload = openraft::EntryPayload<EntryData, ReplicaId, NodeInfo>;
 /// One entry of a group's log.
 pub type Entry = openraft::Entry<LeaderId, Payload>;
@@ -101,8 +101,8 @@ pub type Membership = openraft::Membership<ReplicaId, NodeInfo>;
 /// A membership with the log id that set it.
 pub type StoredMembership = openraft::StoredMembership<LeaderId, ReplicaId, NodeInfo>;
 
-/// The unit of the store that holds everything up to an entry: a log begins at index 0, a store's
-/// units at 1.
+/// Returns the store unit that includes the entry `last`. Log indexes start at 0 and units at 1, so a unit is also a
+/// count of entries.
 #[must_use]
 pub fn units(last: Option<LogId>) -> u64 {
     last.map_or(0, |id| id.index() + 1)
@@ -124,16 +124,16 @@ impl fmt::Display for EntryData {
     }
 }
 
-/// What applying one entry answers to the one who proposed it: encoded, opaque to raft.
+/// The state machine's encoded response to an entry, which is opaque to raft.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct AppliedEntry(pub Vec<u8>);
 
-/// What a membership knows of a node.
+/// A node's name and address, as stored in a membership.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct NodeInfo {
     /// The node's name, unique in its cluster.
     pub name: String,
-    /// Where its HTTP gateway listens, `host:port`; empty if it has none.
+    /// The `host:port` of its HTTP gateway, or empty if it has none.
     pub http: String,
 }
 
@@ -143,7 +143,7 @@ impl fmt::Display for NodeInfo {
     }
 }
 
-/// What a group's membership knows of a node.
+/// Returns a member's name and address.
 #[must_use]
 pub fn info_of(state: &SystemState, node: NodeId) -> NodeInfo {
     let member = state.members.get(&transport::NodeId(node));
@@ -156,8 +156,7 @@ pub fn info_of(state: &SystemState, node: NodeId) -> NodeInfo {
 /// The configuration that production and tests use.
 pub type Config = TypeConfig<openraft_rt_tokio::TokioRuntime>;
 
-/// openraft's type configuration, generic over the task runtime so that a simulation can bring
-/// its own. It holds nothing.
+/// openraft's type configuration, generic over the runtime so that a simulation can provide its own.
 pub struct TypeConfig<R>(PhantomData<fn() -> R>);
 
 impl<R> fmt::Debug for TypeConfig<R> {

@@ -1,7 +1,7 @@
-//! What stands in an entry of the log instead of its commands: hash and length, and the entry's stamp.
-//! The proposer makes it; the log and the network look whether an entry names a payload; the state
-//! machine puts the whole together. Guarantees: an entry without one is never taken for one with;
-//! reading never panics. Left to others: what stamp and commands look like in bytes.
+//! The reference that replaces the commands of a large entry in the log: the payload's hash and length, followed by the
+//! entry's stamp.
+//!
+//! A complete entry is never mistaken for a reference, and parsing never panics.
 
 use std::fmt;
 
@@ -10,22 +10,22 @@ use serde::{Deserialize, Serialize};
 
 use super::{Entry, Payload};
 
-/// First byte of an entry that names its commands; a whole entry begins with the codec's version.
+/// The first byte of an entry that contains a reference. A complete entry starts with the codec's version.
 const MARK: u8 = 0xc0;
 const HASH_BYTES: usize = 32;
 const HEAD_BYTES: usize = 1 + HASH_BYTES + 4;
 
 const _: () = assert!(
     transport::codec::VERSION != MARK,
-    "a whole entry must differ from one that names its commands"
+    "a complete entry must be distinguishable from a reference"
 );
 
-/// Names a payload by its content.
+/// A reference to an external payload by its content.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Reference {
-    /// BLAKE3 of its bytes.
+    /// The BLAKE3 hash of the payload.
     pub hash: [u8; HASH_BYTES],
-    /// How many there are.
+    /// The size of the payload.
     pub length: u32,
 }
 
@@ -42,10 +42,10 @@ impl fmt::Debug for Reference {
 }
 
 impl Reference {
-    /// The name of these bytes.
+    /// Returns the reference to `bytes`.
     ///
     /// # Panics
-    /// Beyond 4 GiB, which no limit lets come here.
+    /// Panics above 4 GiB, which the size limits rule out.
     #[must_use]
     pub fn of(bytes: &[u8]) -> Self {
         Self {
@@ -54,13 +54,13 @@ impl Reference {
         }
     }
 
-    /// Whether it names these bytes.
+    /// Returns whether this is the reference to `bytes`.
     #[must_use]
     pub fn names(&self, bytes: &[u8]) -> bool {
         bytes.len() == self.length as usize && *blake3::hash(bytes).as_bytes() == self.hash
     }
 
-    /// The data of an entry with that stamp whose commands it names.
+    /// Encodes the entry that consists of this reference and `stamp`.
     #[must_use]
     pub fn entry(&self, stamp: &[u8]) -> Bytes {
         let mut data = BytesMut::with_capacity(HEAD_BYTES + stamp.len());
@@ -71,7 +71,7 @@ impl Reference {
         data.freeze()
     }
 
-    /// The reference in the data of an entry and its stamp; none in a whole entry.
+    /// Parses an entry's data into its reference and stamp. Returns `None` for a complete entry.
     #[must_use]
     pub fn read(data: &[u8]) -> Option<(Self, &[u8])> {
         let (head, stamp) = data.split_at_checked(HEAD_BYTES)?;
@@ -83,7 +83,7 @@ impl Reference {
         Some((reference, stamp))
     }
 
-    /// The payload that an entry names.
+    /// Returns the payload that an entry refers to, if any.
     #[must_use]
     pub fn of_entry(entry: &Entry) -> Option<Self> {
         match &entry.payload {

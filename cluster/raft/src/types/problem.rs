@@ -7,14 +7,14 @@ use serde::{Deserialize, Serialize};
 pub struct Problem {
     /// The affected part, such as `replica`, `disk` or `subscription`.
     pub kind: String,
-    /// What is wrong.
+    /// A description of the problem.
     pub message: String,
     /// Whether the affected part still works, or works again.
     pub is_warning: bool,
 }
 
 impl Problem {
-    /// Something does not work.
+    /// Creates the problem of a part that does not work.
     #[must_use]
     pub fn error(kind: &str, message: String) -> Self {
         Self {
@@ -24,7 +24,7 @@ impl Problem {
         }
     }
 
-    /// Something works, but needs attention.
+    /// Creates the problem of a part that works but needs attention.
     #[must_use]
     pub fn warning(kind: &str, message: String) -> Self {
         Self {

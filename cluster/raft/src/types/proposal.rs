@@ -1,5 +1,4 @@
-//! How a cluster is to begin. The search for a cluster makes and carries out proposals, and nodes keep what they
-//! promised themselves to. Left to others: when a promise is over (`membership`).
+//! The proposal to form a new cluster.
 
 use std::collections::BTreeMap;
 
@@ -8,15 +7,15 @@ use transport::ClusterId;
 
 use super::{NodeId, NodeInfo};
 
-/// A proposal of how the cluster begins: one node makes it, all its members promise themselves.
+/// A proposal to form a cluster. One node makes it, and all its members must promise themselves to it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Proposal {
-    /// The node that made it, and alone may carry it out.
+    /// The node that made the proposal and alone may execute it.
     pub proposer: NodeId,
-    /// Counts the proposals of that node.
+    /// The number of the proposal among the proposer's.
     pub round: u64,
-    /// The id that the cluster would have.
+    /// The id of the proposed cluster.
     pub cluster: ClusterId,
-    /// Its members.
+    /// The founding members.
     pub members: BTreeMap<NodeId, NodeInfo>,
 }

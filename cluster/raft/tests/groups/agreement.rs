@@ -1,5 +1,5 @@
-//! Replicas whose state is really corrupted: found, fenced and healed while clients go on, and a
-//! shard without a majority that stops and says so.
+//! Tests with corrupted replicas: they are detected, fenced and rebuilt while clients continue, and a shard without a
+//! majority halts.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -21,7 +21,7 @@ use transport_memory::MemoryNetwork;
 
 const SHARDS: u32 = 2;
 
-/// Checkpoints many times a second.
+/// Returns a configuration with several checkpoints per second.
 fn eager(label: u64) -> Config {
     let mut config = config(label, Discovery::Expect(3), SHARDS);
     config.driver_limits.checkpoint_ms = 200;
@@ -70,7 +70,7 @@ impl Cluster {
         self.nodes.iter().collect()
     }
 
-    /// Which node leads, once the replicas have agreed on a checkpoint.
+    /// Waits for a first verdict and returns the index of the shard's leader.
     async fn leader(&self, shard: ShardId) -> usize {
         eventually("a first verdict", || async {
             let status = self.nodes[0].status().await;
@@ -92,7 +92,7 @@ impl Cluster {
     }
 }
 
-/// Keeps sending to counters until it is told to stop.
+/// Clients that send to counters until they are stopped.
 struct Clients {
     stop: Arc<AtomicBool>,
     sent: Vec<Arc<AtomicU64>>,
@@ -126,7 +126,7 @@ impl Clients {
         Self { stop, sent, tasks }
     }
 
-    /// Stops them; gives what each counter must be.
+    /// Stops the clients and returns the expected value of each counter.
     async fn stop(self) -> Vec<u64> {
         self.stop.store(true, Ordering::Relaxed);
         for task in self.tasks {
@@ -139,7 +139,7 @@ impl Clients {
     }
 }
 
-/// Corrupts one replica while clients work: it is found, fenced, and heals.
+/// Corrupts one replica under load, and checks that it is detected, fenced and rebuilt.
 async fn heals(choose: impl Fn(usize) -> usize) {
     let cluster = Cluster::start().await;
     let clients = Clients::start(&cluster.nodes);
@@ -178,7 +178,7 @@ async fn whole(seen_by: &Groups, node: &Groups) {
     .await;
 }
 
-/// The shard whose state was set aside on a node.
+/// Returns the group whose state was set aside on a node.
 fn expected_group(cluster: &Cluster, at: usize) -> cluster::store::GroupId {
     let stores = cluster.machines[at].stores();
     let groups = stores.groups().unwrap();
@@ -195,7 +195,7 @@ fn wrong_state_is_kept(machine: &Machine, group: cluster::store::GroupId) {
     let counts = (0..3).map(|key| address("Counter", key));
     let in_group = counts.filter(|of| group_of(shard_of(of, SHARDS)) == group.home());
     let wrong = in_group.filter(|of| count(&*kept, of) >= 1_000_000);
-    assert_eq!(wrong.count(), 1, "the evidence holds what was wrong");
+    assert_eq!(wrong.count(), 1, "the evidence contains the corrupted state");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -208,7 +208,7 @@ async fn a_corrupted_leader_is_fenced_and_heals_while_clients_go_on() {
     heals(|leader| leader).await;
 }
 
-/// Changes a worker's count in the store of a node that is stopped, as a failing disk does.
+/// Changes a worker's count in the store of a stopped node, as a failing disk might.
 fn corrupt_store(machine: &Machine, of: &Address) {
     let group = group_of(shard_of(of, SHARDS));
     let mut store = machine.stores().open(group).unwrap();
@@ -286,7 +286,7 @@ async fn three_different_states_stop_the_shard_and_nothing_else() {
     };
     let node = &cluster.nodes[0];
     node.submit(shard, vec![say(1)], PATIENCE).await.unwrap();
-    eventually("all nodes say that it has stopped", || async {
+    eventually("all nodes report that the shard has stopped", || async {
         let mut all = true;
         for node in &cluster.nodes {
             let status = node.status().await;
@@ -303,7 +303,7 @@ async fn three_different_states_stop_the_shard_and_nothing_else() {
         .unwrap_err();
     assert!(matches!(refused, ProposeError::Halted { .. }), "{refused}");
     assert!(refused.to_string().starts_with("E-disagreement"));
-    assert!(began.elapsed() < PATIENCE / 2, "the client is told at once");
+    assert!(began.elapsed() < PATIENCE / 2, "the client gets the error immediately");
     for node in &cluster.nodes {
         let read = node.read(shard, false).await;
         assert!(matches!(read, Err(ProposeError::Halted { .. })));
@@ -393,7 +393,7 @@ async fn the_word_of_a_replica_that_was_away_settles_a_shard_that_stopped() {
     let label = cluster.machines[away].label.0;
     let back = cluster.machines[away].start(hasty(label)).await.unwrap();
     cluster.nodes.insert(away, back);
-    eventually("the shard goes on", || async {
+    eventually("the shard resumes", || async {
         node.submit(shard, vec![say(&node, 2)], PATIENCE)
             .await
             .is_ok()
@@ -408,7 +408,7 @@ async fn the_word_of_a_replica_that_was_away_settles_a_shard_that_stopped() {
     assert_eq!(cluster.evidence(struck), 1);
 }
 
-/// Three replicas, three states: an operator says which is right, and the shard goes on from it.
+/// All three replicas differ. An operator chooses one, and the shard continues from it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shard_without_a_majority_goes_on_from_the_replica_that_is_chosen() {
     let cluster = Cluster::start().await;
@@ -432,7 +432,7 @@ async fn a_shard_without_a_majority_goes_on_from_the_replica_that_is_chosen() {
         from: transport::NodeId(cluster.nodes[leader].local()),
     };
     node.propose_system(vec![recover], PATIENCE).await.unwrap();
-    eventually("the shard goes on", || async {
+    eventually("the shard resumes", || async {
         let said = node.submit(shard, vec![say(2)], PATIENCE).await;
         said.is_ok()
     })

@@ -1,5 +1,5 @@
-//! Backups of a cluster whose shards are on different nodes, while messages go from shard to shard; what is restored
-//! has all that was acknowledged before, once, under another id, and takes more.
+//! Tests of backups under cross-shard traffic. A restored cluster has a new id, contains every acknowledged message
+//! once, and accepts more.
 
 use crate::common::work::{SHARDS, Work};
 use crate::common::workers::{address, deploy, send};
@@ -15,7 +15,7 @@ use cluster_raft::types::NodeInfo;
 use transport::{Address, ShardId};
 use transport_memory::MemoryNetwork;
 
-/// Nodes that hold each shard once: most are read from another node.
+/// Starts nodes with one replica per shard, so that most shards are read from another node.
 async fn spread(machines: &[Machine]) -> Vec<Groups> {
     let starts = machines.iter().map(|machine| {
         let mut config = config(machine.label.0, Discovery::Expect(3), SHARDS);
@@ -34,7 +34,7 @@ async fn read(node: &Groups) -> Vec<u8> {
     rest(&mut node.begin_backup("test").await.unwrap()).await
 }
 
-/// What was not read of a backup.
+/// Reads the remaining bytes of a backup.
 async fn rest(backup: &mut Backup) -> Vec<u8> {
     let mut file = Vec::new();
     while let Some(bytes) = backup.read().await.unwrap() {
@@ -43,7 +43,7 @@ async fn rest(backup: &mut Backup) -> Vec<u8> {
     file
 }
 
-/// Where parts of a file begin: behind its head, and behind each group.
+/// Returns the offset of each group's section.
 fn beginnings(file: &[u8]) -> Vec<u64> {
     let mut reader = Reader::new(file).unwrap();
     let mut offsets = Vec::new();
@@ -52,7 +52,7 @@ fn beginnings(file: &[u8]) -> Vec<u64> {
             offsets.push(reader.offset());
         }
     }
-    // Behind the last group comes the end alone.
+    // Only the end record follows the last group.
     offsets.pop();
     offsets
 }
@@ -118,7 +118,7 @@ async fn what_is_restored_has_all_that_was_acknowledged_before_once() {
     let node = started.unwrap();
     assert!(node.wait_ready(PATIENCE).await);
     assert_eq!(node.cluster(), Some(restored.cluster));
-    eventually("all of before to be there", || async {
+    eventually("all earlier messages are restored", || async {
         let Some((counted, told)) = work.both(&node).await else {
             return false;
         };
@@ -134,7 +134,7 @@ async fn what_is_restored_has_all_that_was_acknowledged_before_once() {
     })
     .await;
 
-    // A backup of what was restored, restored: its messages are new ones in new lives again.
+    // Back up the restored cluster and restore it again, into yet another incarnation.
     let mut more = Work::new();
     let counted = work.counted(&node).await;
     more.go_on(&node, 50).await;
@@ -145,14 +145,14 @@ async fn what_is_restored_has_all_that_was_acknowledged_before_once() {
     let last = started.unwrap();
     assert!(last.wait_ready(PATIENCE).await);
     let expected: Vec<i64> = counted.iter().zip(&more.said).map(|(a, b)| a + b).collect();
-    eventually("all of both to be there", || async {
+    eventually("the messages of both rounds are restored", || async {
         let both = more.both(&last).await;
         both == Some((expected.clone(), expected.clone()))
     })
     .await;
 }
 
-/// A shard that is told something by another, with the message that has it told.
+/// Returns two shards, an instance in the first, and a message that makes it send to the second.
 fn pair() -> (ShardId, ShardId, Address, Body) {
     let mut pairs = (0..).map(|at| (address("Counter", at), address("Sink", at + 1)));
     let apart = |(from, to): &(Address, Address)| shard_of(from, SHARDS) != shard_of(to, SHARDS);
@@ -168,7 +168,7 @@ async fn last_cut(node: &Groups, shard: ShardId) -> u64 {
     query::last_cut(&*reader).unwrap()
 }
 
-/// How many parcels a shard put into its channel to another, and how many are acknowledged.
+/// Returns the numbers of sent and acknowledged parcels in the channel between two shards.
 async fn channel(node: &Groups, from: ShardId, to: ShardId) -> (u64, u64) {
     let reader = node.read(from, true).await.unwrap();
     let heads = query::channels(&*reader).unwrap();
@@ -200,13 +200,13 @@ async fn a_cut_goes_with_parcels_and_with_acknowledgements() {
     tell(1).await.unwrap();
     acknowledged(1).await;
     cut(from, 7).await.unwrap();
-    assert_eq!(last_cut(&node, to).await, 0, "nothing was said since");
+    assert_eq!(last_cut(&node, to).await, 0, "nothing was sent since the cut");
     tell(2).await.unwrap();
     acknowledged(2).await;
     assert_eq!(last_cut(&node, to).await, 7, "a parcel brought it");
 
     cut(to, 9).await.unwrap();
-    assert_eq!(last_cut(&node, from).await, 7, "nothing was said since");
+    assert_eq!(last_cut(&node, from).await, 7, "nothing was sent since the cut");
     tell(3).await.unwrap();
     acknowledged(3).await;
     assert_eq!(
@@ -234,8 +234,8 @@ async fn a_backup_has_what_stands_beside_the_log() {
         assert!(matches!(done[..], [Outcome::Accepted(_)]), "{done:?}");
     };
     tell(1).await;
-    assert!(node.payload_statistics().count > 0, "nothing stands there");
-    // Some of these are in the log's tail that goes along.
+    assert!(node.payload_statistics().count > 0, "there is no external payload");
+    // Some of these end up in the log tail of the backup.
     let more = async {
         for sequence in 2..30 {
             tell(sequence).await;
@@ -248,7 +248,7 @@ async fn a_backup_has_what_stands_beside_the_log() {
     let started = other.start(config(9, Discovery::Alone, SHARDS)).await;
     let restored = started.unwrap();
     assert!(restored.wait_ready(PATIENCE).await);
-    eventually("the large message is taken", || async {
+    eventually("the large message is processed", || async {
         let Ok(reader) = restored.read(shard, true).await else {
             return false;
         };
@@ -266,7 +266,7 @@ async fn the_first_backup_asks_every_member_whether_it_can_read_one() {
     let mut machines: Vec<Machine> = (1..=3).map(|label| Machine::new(&network, label)).collect();
     let mut nodes = start_all(&machines, SHARDS).await;
 
-    // A program that knows nothing of backups answers as little as one that is away.
+    // A version without backup support does not respond, just like a stopped node.
     machines[2].crash(nodes.pop().unwrap(), 1);
     let refused = nodes[0].begin_backup("test").await.map(drop).unwrap_err();
     let said = refused.to_string();
@@ -281,7 +281,7 @@ async fn the_first_backup_asks_every_member_whether_it_can_read_one() {
     assert!(third.wait_ready(PATIENCE).await);
     nodes[0].begin_backup("test").await.unwrap();
 
-    // Now all of them have what it writes.
+    // All members have now applied a cut, so the check is skipped.
     machines[2].crash(third, 2);
     nodes[0].begin_backup("test").await.unwrap();
 }

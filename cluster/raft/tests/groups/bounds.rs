@@ -1,4 +1,4 @@
-//! What a node may keep: in memory while its disk is slow, and of history on every replica.
+//! Tests of the limits on unflushed state and on history.
 
 use crate::common::workers::{address, count, deploy, send};
 use crate::common::{Machine, PATIENCE, agree, change, config, eventually};
@@ -23,7 +23,7 @@ async fn behind_a_slow_disk(machine: &Machine) -> Groups {
     node
 }
 
-/// The disk has caught up.
+/// Flushes all state.
 fn catch_up(machine: &Machine) {
     for group in [GroupId(0), GroupId(1)] {
         machine.stores().flush_up_to(group, u64::MAX);
@@ -64,7 +64,7 @@ async fn clients_wait_for_a_slow_disk_and_what_shards_do_goes_on() {
     assert_eq!(
         counted,
         accepted as i64 + 1,
-        "what was refused left nothing"
+        "the rejected message had no effect"
     );
 }
 
@@ -130,7 +130,7 @@ async fn old_history_goes_on_all_replicas_alike() {
         let submitted = nodes[0].submit(shard, adds.collect(), PATIENCE);
         submitted.await.unwrap();
     }
-    eventually("each shard keeps its part of history", || async {
+    eventually("each shard stays within its share of history", || async {
         nodes.iter().all(|node| {
             let (history, _) = node.history();
             history.bytes <= BYTES_MAX / 2 && history.pruned_steps > 0

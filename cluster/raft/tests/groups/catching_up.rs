@@ -1,5 +1,5 @@
-//! A node that was away for so long that no log has what it missed: it catches up by snapshots of every shard, few
-//! at a time and at one rate, and the others go on meanwhile.
+//! Tests that a node which missed purged entries catches up through rate-limited snapshots, while the others keep
+//! serving.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,7 +15,7 @@ use transport_memory::MemoryNetwork;
 
 const SHARDS: u32 = 5;
 const WORKERS: u64 = 100;
-/// Entries of each shard that it misses.
+/// The number of entries that the node misses in each shard.
 const ENTRIES: u64 = 330;
 const AT_A_TIME: u64 = 1;
 
@@ -25,13 +25,13 @@ fn tiny(label: u64) -> Config {
     config.timing.keep_entries = 2;
     config.timing.network.chunk_bytes = 2 << 10;
     config.timing.network.snapshots_at_a_time = AT_A_TIME as usize;
-    // So slow that each takes longer than the reports in which it is seen are apart.
+    // Slow enough that each transfer appears in at least one report.
     config.timing.network.snapshot_bytes_per_second = 16 << 10;
     config.cluster_limits.report_ms = 100;
     config
 }
 
-/// Adds one to each worker, through `node`; gives the longest wait.
+/// Adds one to each worker through `node`, and returns the longest latency.
 async fn add_to_all(node: &Groups, round: u64) -> Duration {
     let mut longest = Duration::ZERO;
     for key in 0..WORKERS {
@@ -50,7 +50,7 @@ async fn add_to_all(node: &Groups, round: u64) -> Duration {
     longest
 }
 
-/// What was seen of the snapshots that nodes send while it was watched.
+/// Observations of the outgoing snapshots.
 #[derive(Default)]
 struct Seen {
     sending_most: u64,
@@ -122,12 +122,12 @@ async fn a_node_that_was_away_for_long_gets_few_snapshots_at_a_time() {
         "{} at a time",
         seen.sending_most
     );
-    // No lead goes to a node that is behind: its group would take nothing until it is not.
+    // Leadership must not move to a lagging node, because its group would block until it has caught up.
     assert!(
         4 * meanwhile < took,
         "a client waited {meanwhile:?} of the {took:?}"
     );
-    assert!(seen.shown, "the status shows what comes");
+    assert!(seen.shown, "the status shows the incoming snapshot");
     assert!(machines[2].spool().counters().written_bytes > 0);
     agree(&[&nodes[0], &nodes[1], &back]).await;
     for key in [0, WORKERS / 2, WORKERS - 1] {

@@ -1,4 +1,4 @@
-//! Nodes whose clocks are wrong: no timer fires early, leads are given up, time never stops.
+//! Tests with skewed clocks: no timer fires early, leadership moves away, and time never stops.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -17,7 +17,7 @@ use transport_memory::MemoryNetwork;
 const SHARDS: u32 = 3;
 const HOUR_MS: i64 = 3_600_000;
 
-/// The clock of the machine, set to another time.
+/// The system clock with an adjustable offset.
 #[derive(Default)]
 struct SetClock {
     ahead_ms: AtomicI64,
@@ -46,7 +46,7 @@ fn quick(label: u64, discovery: Discovery) -> Config {
     config
 }
 
-/// A worker of each shard.
+/// Returns one worker in each shard.
 fn workers() -> Vec<transport::Address> {
     let of_shard = |shard: u32| {
         let mut all = (0..).map(|key| address("Counter", key));
@@ -56,7 +56,7 @@ fn workers() -> Vec<transport::Address> {
     (0..SHARDS).map(of_shard).collect()
 }
 
-/// A worker on the same shard as `of`, for a timer of its own.
+/// Returns another worker in the same shard as `of`.
 fn beside(of: &transport::Address, number: usize) -> transport::Address {
     let shard = shard_of(of, SHARDS);
     let mut all = (1_000..).map(|key| address("Counter", key));
@@ -78,12 +78,12 @@ async fn fired(node: &Groups, of: &transport::Address) -> bool {
     count(&*reader, of) == 1
 }
 
-/// Waits for a timer of `ms`, and says that it did not fire early.
+/// Waits for a timer of `ms` and asserts that it did not fire early.
 async fn fires_in_time(node: &Groups, sequence: u64, to: &transport::Address, ms: u64) {
     let began = Instant::now();
     delay(node, sequence, to, ms).await;
     eventually("a timer fires", || fired(node, to)).await;
-    // Slewing may make time run by an eighth faster.
+    // Slewing may make time run an eighth faster.
     let least = Duration::from_millis(ms) * 7 / 8;
     assert!(
         began.elapsed() >= least,
@@ -136,7 +136,7 @@ async fn a_node_an_hour_ahead_fires_nothing_early_and_leads_nothing() {
     for (at, worker) in workers.iter().enumerate() {
         delay(&nodes[0], 100 + at as u64, worker, 600_000).await;
     }
-    eventually("it gives its leads up and says so", || async {
+    eventually("the node transfers its leaderships and reports its clock", || async {
         leads(&nodes[1]) == 0 && has_wrong_clock(&nodes[0], &nodes[1]).await
     })
     .await;
@@ -144,13 +144,13 @@ async fn a_node_an_hour_ahead_fires_nothing_early_and_leads_nothing() {
         let other = beside(worker, at);
         fires_in_time(&nodes[2], 200 + at as u64, &other, 400).await;
     }
-    // Where it leads all the same, time goes on as before, and it lets go.
+    // If it becomes the leader anyway, time is unaffected and it steps down again.
     let shard = shard_of(&workers[0], SHARDS);
     let leader = nodes.iter().find(|node| node.leads(shard)).unwrap();
-    // Its success is not certain: it may have been handed on already.
+    // This may fail if leadership has already moved.
     let _ = leader.transfer(shard, nodes[1].local()).await;
     fires_in_time(&nodes[0], 300, &beside(&workers[0], 9), 400).await;
-    eventually("it lets go", || async { leads(&nodes[1]) == 0 }).await;
+    eventually("the node steps down", || async { leads(&nodes[1]) == 0 }).await;
     for worker in &workers {
         assert!(
             !fired(&nodes[0], worker).await,
@@ -168,7 +168,7 @@ async fn a_leader_whose_clock_steps_is_believed_again_when_it_is_set_right() {
     delay(&nodes[0], 100, &workers[0], 600_000).await;
     for step in [HOUR_MS, -HOUR_MS] {
         clocks[at].set_ahead(step);
-        eventually("it gives its leads up", || async {
+        eventually("the node transfers its leaderships", || async {
             leads(&nodes[at]) == 0 && has_wrong_clock(&nodes[(at + 1) % 3], &nodes[at]).await
         })
         .await;
@@ -205,7 +205,7 @@ async fn a_single_node_whose_clock_steps_back_goes_on_also_after_a_restart() {
     let node = machine.start(quick(1, Discovery::Alone)).await.unwrap();
     assert!(node.wait_ready(PATIENCE).await);
     fires_in_time(&node, 3, &beside(worker, 2), 400).await;
-    eventually("what was due before the step fires", || {
+    eventually("the timer set before the clock step fires", || {
         fired(&node, worker)
     })
     .await;

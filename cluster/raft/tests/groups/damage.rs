@@ -17,7 +17,7 @@ fn settings(label: u64) -> Config {
     config(label, Discovery::Expect(3), 1)
 }
 
-/// The log is cut after a few entries, so that a rebuild needs a snapshot.
+/// Purges the log after a few entries, so that a rebuild needs a snapshot.
 fn short_log(label: u64) -> Config {
     let mut config = settings(label);
     config.timing.snapshot_entries = 64;
@@ -39,7 +39,7 @@ async fn write_both(node: &Groups, number: u64) {
     node.propose_system(nothing, PATIENCE).await.unwrap();
 }
 
-/// Waits until `node` has the same states as `other`, and `other` reports so many finished repairs of it.
+/// Waits until `node` has the same states as `other`, and `other` reports `count` finished repairs of it.
 async fn await_repairs(node: &Groups, other: &Groups, count: usize) {
     eventually("the other node reports the repairs", || async {
         let nodes = other.status().await.nodes;
@@ -59,7 +59,7 @@ async fn await_repairs(node: &Groups, other: &Groups, count: usize) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_restored_from_a_disk_snapshot_is_reported_and_catches_up() {
-    // Long election timeouts: a new leader would not know what the follower had acknowledged.
+    // Long election timeouts: a new leader would not know which entries the follower had acknowledged.
     fn steady(label: u64) -> Config {
         let mut config = settings(label);
         config.reach(200);
@@ -123,7 +123,7 @@ async fn the_only_replica_is_reported_and_stays_in_service() {
         .unwrap();
     write(&node, 0, 100).await;
     machine.damage(group_of(SHARD));
-    // Each change of the system state makes the node look at its replicas.
+    // Each change of the system state makes the node reconcile its replicas.
     for number in 0..20 {
         write_both(&node, number).await;
     }

@@ -1,4 +1,4 @@
-//! Nodes that are far from each other: what they ask is answered late, always.
+//! Tests with a long round-trip time between nodes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,7 +13,7 @@ use transport_memory::MemoryNetwork;
 
 const SHARD: ShardId = ShardId(0);
 const ROUND_TRIP_MS: u64 = 120;
-/// Heartbeats for which nothing else is said: several leases long.
+/// The number of heartbeats without other traffic, which spans several leases.
 const QUIET: u64 = 100;
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,4 +1,4 @@
-//! What a leader does after commit: timers, external services, outputs, news, spans.
+//! Tests of a leader's actions after commit: timers, external services, outputs, events and spans.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -110,7 +110,7 @@ async fn an_external_service_is_asked_until_it_answers() {
     .await;
 }
 
-/// An HTTP client that keeps what it is asked and answers `created`.
+/// An HTTP client that records its requests and responds with `created`.
 #[derive(Default)]
 struct Asked(Mutex<Vec<HttpRequest>>);
 
@@ -202,7 +202,7 @@ async fn bus_publishes_in_order_and_waits_for_a_connection() {
         assert_eq!(next.payload, format!("[{number}]"));
         assert_eq!(next.headers.stamp().unwrap().id, message_id(&node, number));
     }
-    eventually("all are taken", || async {
+    eventually("all messages are acknowledged", || async {
         matches!(
             fate_of(&node, &to, 40).await,
             Some(MessageFate::Acknowledged { .. })
@@ -211,7 +211,7 @@ async fn bus_publishes_in_order_and_waits_for_a_connection() {
     .await;
 }
 
-/// Keeps spans.
+/// A sink that records spans.
 #[derive(Default)]
 struct Kept(Mutex<Vec<Span>>);
 

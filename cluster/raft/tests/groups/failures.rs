@@ -1,5 +1,5 @@
-//! What ends a node, or keeps it from starting: a failed flush, a copy of it, another cluster's name, another
-//! version. The others go on, and nothing that was acknowledged is lost.
+//! Tests of fatal errors and rejected starts: failed flushes, duplicate nodes, and wrong cluster names or versions. The
+//! other nodes continue without losing acknowledged writes.
 
 use std::time::Duration;
 
@@ -40,7 +40,7 @@ async fn a_failed_flush_ends_the_node_and_loses_nothing() {
         write(&nodes[0], number as u32 % SHARDS, number).await;
     }
     machines[1].fail_log_flush_after(2);
-    // Through a node that goes on, so that each of them is acknowledged.
+    // Write through a healthy node, so that every write is acknowledged.
     for number in 0..60 {
         write(&nodes[0], number as u32 % SHARDS, 100 + number).await;
     }
@@ -105,7 +105,7 @@ async fn a_node_whose_copy_began_while_it_was_cut_off_ends() {
     let machines = machines(&network, 3);
     let nodes = start_all(&machines, SHARDS).await;
     write(&nodes[0], 0, 1).await;
-    // What it says to others from here on is not in the copy.
+    // The copy lacks nothing that the original acknowledged, because the original is cut off first.
     network.cut(NodeId(2));
     let copy = machines[1].copy(9);
     let second = copy.start(config(2, Discovery::Expect(3), SHARDS));
@@ -117,7 +117,7 @@ async fn a_node_whose_copy_began_while_it_was_cut_off_ends() {
     assert!(reason.contains("node-2"), "{reason}");
     nodes[1].abort();
     let goes_on = timeout(Duration::from_millis(600), second.failed());
-    assert!(goes_on.await.is_err(), "one of the two goes on");
+    assert!(goes_on.await.is_err(), "one of the two keeps running");
     for number in 3..20 {
         write(&second, number as u32 % SHARDS, number).await;
     }
@@ -141,7 +141,7 @@ async fn the_data_of_another_clusters_name_is_refused() {
     assert!(back.unwrap().wait_ready(PATIENCE).await);
 }
 
-/// Settings of a node whose program runs these versions of what scripts mean.
+/// Returns the configuration of a node that supports the given semantics versions.
 fn meaning(label: u64, oldest: u32, latest: u32) -> Config {
     let mut config = config(label, Discovery::Expect(3), SHARDS);
     config.founding.semantics = Semantics { oldest, latest };
@@ -172,7 +172,7 @@ async fn what_scripts_mean_changes_once_all_programs_were_upgraded() {
             .unwrap();
         write(&nodes[at], 0, at as u64).await;
     }
-    eventually("all are recorded as they are", || async {
+    eventually("all member records are updated", || async {
         let state = nodes[0].system().borrow().clone();
         state.members.values().all(|one| one.semantics.latest == 2)
     })
@@ -181,7 +181,7 @@ async fn what_scripts_mean_changes_once_all_programs_were_upgraded() {
     assert!(matches!(done, SystemOutcome::Done { .. }), "{done:?}");
     nodes[2].shutdown().await;
     drop(nodes.pop());
-    // Each lets go what it had opened, or the next would find it in use.
+    // Each failed start must close its stores, or the next would find them in use.
     for _ in 0..10 {
         refused(machines[2].start(meaning(3, 1, 1)).await, "E-semantics");
     }
@@ -190,7 +190,7 @@ async fn what_scripts_mean_changes_once_all_programs_were_upgraded() {
     agree(&[&nodes[0], &nodes[1], &back]).await;
 }
 
-/// Says hello in words of a version that nobody knows.
+/// Broadcasts heartbeats with an unknown protocol version.
 fn speak_strangely(network: &MemoryNetwork) -> tokio::task::JoinHandle<()> {
     let bus = network.bus(NodeId(99));
     let subject = Subjects::new(&ClusterName::new("test").unwrap()).hello();
@@ -216,7 +216,7 @@ async fn a_node_beside_nodes_of_another_version_does_not_start() {
         machines[1].start(config(2, Discovery::Expect(1), 1)).await,
         "E-other-version",
     );
-    // Who serves already goes on.
+    // A node that is already serving continues.
     for number in 0..10 {
         write(&node, 0, number).await;
     }

@@ -1,5 +1,4 @@
-//! A replica is added to a node that gets nothing of the log, until the move is given up: nothing of it is left in the
-//! shard's group.
+//! Tests that an abandoned move to a node that receives no entries leaves no replica in the shard's group.
 
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -12,7 +11,7 @@ use transport::NodeId;
 use transport_memory::MemoryNetwork;
 
 const SHARDS: u32 = 4;
-/// Longer than the leader of a shard lets pass between two looks at who is in its group.
+/// Longer than the interval at which a shard's leader checks its membership.
 const A_LOOK: Duration = Duration::from_secs(3);
 
 fn hasty(label: u64) -> Config {
@@ -26,7 +25,7 @@ async fn drain(nodes: &[Groups], at: usize, draining: bool) {
     done.await.unwrap();
 }
 
-/// The shards that are moved, and those that have a replica on a node.
+/// Returns the number of moving shards, and of shards with a replica on node `at`.
 async fn moving_and_held(nodes: &[Groups], at: usize) -> (usize, usize) {
     let status = nodes[0].status().await;
     let moving = status.shards.iter().filter(|shard| shard.moving.is_some());
@@ -70,12 +69,12 @@ async fn a_move_that_is_given_up_leaves_nothing_in_the_group() {
     })
     .await;
     drain(&nodes, 3, true).await;
-    eventually("the moves are given up", || async {
+    eventually("the moves are abandoned", || async {
         moving_and_held(&nodes, 3).await == (0, 0)
     })
     .await;
     let seen = Mutex::new((Vec::new(), Instant::now()));
-    eventually("the shards' logs stand still", || async {
+    eventually("the shards' logs stop growing", || async {
         let now = hashes(&nodes[0]).await;
         let mut seen = seen.lock().unwrap();
         if seen.0 != now {

@@ -1,5 +1,5 @@
-//! Whoever is asked to take the leadership over is elected at once, also while a lease of the earlier leader runs, and
-//! that one may hear of it last.
+//! Tests that a leader gives no lease reads after starting a transfer, because its successor is elected before the
+//! lease expires.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use cluster_raft::bootstrap::Discovery;
 use transport::ShardId;
 use transport_memory::MemoryNetwork;
 
-/// Of a lease that does not end during this test.
+/// A lease that outlasts the test.
 const HOUR_MS: u64 = 3_600_000;
 const SHARD: ShardId = ShardId(0);
 
@@ -35,7 +35,7 @@ async fn a_leader_that_hands_over_answers_no_read_by_its_lease() {
         while !later.leads(SHARD) {
             network.block(&ways);
             if earlier.transfer(SHARD, later.local()).await.is_err() && !later.leads(SHARD) {
-                // It has not heard that node yet, or it is behind.
+                // The target has not responded yet, or is lagging.
                 network.block(&[]);
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
@@ -44,8 +44,8 @@ async fn a_leader_that_hands_over_answers_no_read_by_its_lease() {
     let looked = async {
         eventually("the other one leads", || async { later.leads(SHARD) }).await;
         write(later, 0, 2).await;
-        assert!(earlier.leads(SHARD), "it was not told");
-        assert_eq!(earlier.lease(SHARD).await, None, "what it reads is old");
+        assert!(earlier.leads(SHARD), "the old leader has not learned of its successor");
+        assert_eq!(earlier.lease(SHARD).await, None, "its reads would be stale");
         network.block(&[]);
     };
     tokio::join!(asked, looked);

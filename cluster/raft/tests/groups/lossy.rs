@@ -1,5 +1,4 @@
-//! Messages between workers on three nodes whose network loses and delays: each is applied exactly
-//! once, also while a leader is lost.
+//! Tests that messages between workers are applied exactly once on a lossy, slow network, even if a leader is lost.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,7 +19,7 @@ const KEYS: u64 = 12;
 const CLIENTS: u64 = 8;
 const MESSAGES: u64 = 15;
 
-/// One message: add one here, and one at a sink that is in another shard more often than not.
+/// Returns a message that increments a counter and a sink, which is usually in another shard.
 fn request(node: &Groups, sequence: u64) -> (ShardId, Command) {
     let to = address("Counter", sequence % KEYS);
     let next = vec![Do::Add(1)];
@@ -41,7 +40,7 @@ async fn client(node: Arc<Groups>, client: u64) {
     }
 }
 
-/// What the workers of a name added up to, over all keys.
+/// Returns the total count of the workers called `name`.
 async fn total(node: &Groups, name: &str) -> i64 {
     let began = Instant::now();
     let mut counts = BTreeMap::new();
@@ -49,7 +48,7 @@ async fn total(node: &Groups, name: &str) -> i64 {
         let address = address(name, key);
         let shard = shard_of(&address, SHARDS);
         let reader = loop {
-            // A leader may be missing for a moment.
+            // The shard may briefly have no leader.
             match node.read(shard, true).await {
                 Ok(reader) => break reader,
                 Err(error) => assert!(began.elapsed() < PATIENCE, "{error}"),
@@ -64,15 +63,14 @@ async fn total(node: &Groups, name: &str) -> i64 {
     counts.values().sum()
 }
 
-/// What gives the messages of a node their numbers.
+/// The source of a node's message sequence numbers.
 struct Door {
     node: Arc<Groups>,
     sequence: AtomicU64,
     first_key: u64,
 }
 
-/// Sends messages to workers of their own for a while, on a network that drops half; gives those that were
-/// acknowledged.
+/// Sends each message to a new worker until `until`, and returns the keys of the acknowledged ones.
 async fn send_while(door: Arc<Door>, until: Instant) -> Vec<u64> {
     let mut acknowledged = Vec::new();
     let node = &door.node;
@@ -96,7 +94,7 @@ async fn send_while(door: Arc<Door>, until: Instant) -> Vec<u64> {
     acknowledged
 }
 
-/// What a worker of that name and key has added up to.
+/// Returns the count of one worker.
 async fn counted(node: &Groups, name: &str, key: u64) -> i64 {
     let address = address(name, key);
     let reader = node.read(shard_of(&address, SHARDS), true).await.unwrap();

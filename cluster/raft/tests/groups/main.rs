@@ -1,6 +1,6 @@
-//! Whole nodes over a bus, disks and stores in memory, with openraft and real time: founding, elections, moves,
-//! recovery, backups and what is refused. The crate's public interface comes before it. Each test makes a network and
-//! machines of its own. One binary, since each would compile openraft's generic code again.
+//! Tests of whole nodes with openraft, real time, and an in-memory bus, disks and stores.
+//!
+//! They share one binary, because each binary would compile openraft's generic code again.
 #![allow(clippy::unwrap_used)]
 
 mod common;

@@ -7,7 +7,7 @@ use transport_memory::MemoryNetwork;
 
 use crate::common::{Machine, PATIENCE, config, eventually, start_all};
 
-/// Three machines of a cluster, all of them down.
+/// Returns the three machines of a cluster, all of them down.
 async fn outage(network: &MemoryNetwork) -> (Vec<Machine>, Option<ClusterId>) {
     let mut machines: Vec<_> = (1..=3).map(|label| Machine::new(network, label)).collect();
     let nodes = start_all(&machines, 1).await;
@@ -67,7 +67,7 @@ async fn an_empty_node_founds_nothing_beside_a_member_that_waits_for_its_quorum(
     };
     let others = async {
         eventually("the newcomer waits", || async {
-            empty.waits().contains("waits to join")
+            empty.waits().contains("waiting to join")
         })
         .await;
         crate::common::start_with(&machines[1..], |label| {

@@ -1,4 +1,4 @@
-//! A network on which appends overtake each other, as where a node changes from one connection to another.
+//! Tests with appends that overtake each other, as when a node switches connections.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,7 +12,7 @@ use transport_memory::MemoryNetwork;
 
 const CLIENTS: u64 = 16;
 const WRITES: u64 = 40;
-/// Every such append is held, for longer than the next one takes.
+/// Every `HELD`th append is delayed for longer than the next one takes.
 const HELD: u64 = 5;
 const BY: Duration = Duration::from_millis(4);
 
@@ -43,6 +43,6 @@ async fn a_leader_goes_on_where_appends_overtake_each_other() {
     });
     join_all(clients).await;
     assert!(appends.load(Ordering::Relaxed) > 10 * HELD);
-    assert_eq!(nodes[0].leader_of(ShardId(0)), leader, "nobody failed");
+    assert_eq!(nodes[0].leader_of(ShardId(0)), leader, "the leader is unchanged");
     agree(&nodes.iter().collect::<Vec<_>>()).await;
 }

@@ -1,5 +1,4 @@
-//! Three nodes in one process with values that are larger than a message of the bus: they are
-//! replicated, kept and given to a replica that was away.
+//! Tests that values larger than a bus message are replicated, retained, and sent to a replica that was down.
 
 use crate::common::workers::{address, deploy, send};
 use crate::common::{Machine, PATIENCE, agree, config, eventually, start_with, write};
@@ -19,7 +18,7 @@ fn machines(network: &MemoryNetwork) -> Vec<Machine> {
     labels.map(|label| Machine::new(network, label)).collect()
 }
 
-/// Has the log cut soon, so that who was away gets a snapshot.
+/// Purges the log early, so that a returning node needs a snapshot.
 fn forgetful(label: u64) -> Config {
     let mut config = config(label, Discovery::Expect(3), 1);
     config.log_limits.segment_bytes = 8 << 20;
@@ -33,7 +32,7 @@ fn usual(label: u64) -> Config {
     config(label, Discovery::Expect(3), 1)
 }
 
-/// A message of about that many bytes, which adds one.
+/// Returns a message of about `bytes` bytes that adds one.
 fn large(sequence: u64, bytes: usize) -> Body {
     let digit = char::from(b'a' + (sequence % 26) as u8);
     Do::body(&[Do::Key(digit.to_string().repeat(bytes)), Do::Add(1)])
@@ -50,7 +49,7 @@ async fn send_bytes(node: &Groups, sequence: u64, bytes: usize) {
     assert!(matches!(done[..], [Outcome::Accepted(_)]), "{done:?}");
 }
 
-/// The bodies of the messages that an instance took, from this node's own replica.
+/// Returns the bodies of the messages that an instance processed, from the local replica.
 async fn taken(node: &Groups, shard: ShardId, of: &Address) -> Vec<Body> {
     let reader = node.read(shard, true).await.unwrap();
     let steps = query::history(&*reader, of, 0, 100).unwrap();
@@ -100,7 +99,7 @@ async fn a_large_message_is_on_a_quorum_before_its_entry_and_outlives_its_leader
 async fn who_was_away_gets_the_payload_with_its_entry_and_who_lost_it_fetches_it() {
     let network = MemoryNetwork::default();
     let mut machines = machines(&network);
-    // What was applied is applied again after a crash.
+    // Without flushes, entries are applied again after a crash.
     machines.iter_mut().for_each(Machine::never_flush);
     let mut nodes = start_with(&machines, usual).await;
     deploy(&nodes[0], 1).await;
@@ -114,8 +113,8 @@ async fn who_was_away_gets_the_payload_with_its_entry_and_who_lost_it_fetches_it
     agree(&[&nodes[0], &nodes[1], &back]).await;
     assert_eq!(files(&machines[late]), 1);
     assert_eq!(back.payload_statistics().fetched, 0);
-    // Without the third, what is acknowledged is flushed here as well, and so is all before it.
-    // It does not lead: a new leader would bring the payload before it is missed.
+    // With the third node cut off, an acknowledged write and everything before it is flushed on this node too. The
+    // third must be a follower, because a new leader would send the payload before it is missed.
     let others: Vec<usize> = (0..3).filter(|at| *at != late).collect();
     let follower = usize::from(nodes[0].leads(SHARD));
     let third = machines[others[follower]].label;
@@ -178,7 +177,7 @@ async fn a_new_leader_sends_all_that_its_channels_owe() {
     let command = send(&node, 1, address("Counter", from), body);
     let sent = node.submit(ShardId(0), vec![command], PATIENCE);
     assert!(matches!(sent.await.unwrap()[..], [Outcome::Accepted(_)]));
-    // Several batches are owed now, and nothing is ever sent besides.
+    // Several batches are pending now, and no later message triggers them.
     machine.crash(node, 1);
     machine.reconnect();
     let node = machine.start(config(1, Discovery::Alone, 2)).await.unwrap();

@@ -1,6 +1,7 @@
-//! Clusters that lost a quorum for good go on from the one node that is left: the system group, then the
-//! shards; what that node had is kept, messages between shards are neither lost nor doubled, new nodes
-//! take replicas, and the lost nodes may come back with what they held.
+//! Tests of recovery from a single surviving node after a permanent loss of quorum.
+//!
+//! That node's data is kept, messages between shards are neither lost nor duplicated, new nodes receive replicas, and
+//! the lost nodes may return with their old data.
 
 use std::time::Duration;
 
@@ -23,7 +24,7 @@ async fn propose(node: &Groups, command: SystemCommand) -> Result<(), Refusal> {
     }
 }
 
-/// All shards go on from that node.
+/// Recovers every shard from `node`.
 async fn recover_shards(node: &Groups) {
     let system = node.system().borrow().clone();
     for (shard, assignment) in &system.shards {
@@ -48,7 +49,7 @@ async fn recover_shards(node: &Groups) {
     .await;
 }
 
-/// A cluster of three at work, of which only the first node is left; its groups, and the two others' machines.
+/// Runs a workload on three nodes and crashes two. Returns the survivor and the machines of the other two.
 async fn two_of_three_lost(network: &MemoryNetwork, work: &mut Work) -> (Groups, Vec<Machine>) {
     let mut machines: Vec<Machine> = (1..=3).map(|label| Machine::new(network, label)).collect();
     let mut nodes = start_all(&machines, SHARDS).await;
@@ -133,8 +134,8 @@ async fn lost_nodes_that_come_back_begin_anew() {
     work.await_all(&left).await;
     agree(&[&left, &back[0], &back[1]]).await;
     assert!(!left.system_has_no_quorum());
-    // One of them leads what it gets, as any node does.
-    eventually("leads are spread", || async {
+    // The returned nodes become leaders like any other node.
+    eventually("leadership is balanced", || async {
         let status = left.status().await;
         status.nodes.iter().all(|node| node.leads > 0)
     })
@@ -165,7 +166,7 @@ async fn a_node_that_was_started_again_goes_on_alone_where_it_is_told_to() {
     work.await_all(&left).await;
 }
 
-/// One shard loses two of its replicas, the system group has a quorum: five nodes, of which two are lost.
+/// Two of five nodes are lost: some shards lose their quorum, and the system group keeps its own.
 #[tokio::test(flavor = "multi_thread")]
 async fn shards_go_on_while_the_system_group_has_its_quorum() {
     let network = MemoryNetwork::default();

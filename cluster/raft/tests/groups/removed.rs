@@ -1,4 +1,4 @@
-//! Nodes that were removed from their cluster and come back with their data: they never serve, and say why.
+//! Tests that a removed node which returns with its data never serves, and reports why.
 
 use crate::common::{Machine, PATIENCE, config, eventually, start_all, write};
 use cluster::SystemCommand;
@@ -10,7 +10,7 @@ use transport_memory::MemoryNetwork;
 
 const SHARDS: u32 = 2;
 
-/// A cluster of three of which the last node holds nothing any more.
+/// Returns a cluster of three whose last node is drained.
 async fn drained(network: &MemoryNetwork) -> (Vec<Machine>, Vec<Groups>) {
     let machines: Vec<Machine> = (1..=3).map(|label| Machine::new(network, label)).collect();
     let nodes = start_all(&machines, SHARDS).await;
@@ -36,11 +36,11 @@ async fn remove(by: &Groups, node: u64) {
     .await;
 }
 
-/// Starts a machine, which never serves because it was removed.
+/// Starts a removed node and asserts that it does not serve.
 async fn is_refused(machine: &Machine) {
     let config = config(machine.label.0, Discovery::Expect(3), SHARDS);
     let beginning = config.beginning.clone();
-    let told = eventually("it says that it was removed", || async {
+    let told = eventually("the node reports that it was removed", || async {
         let known = beginning.status().await;
         beginning.waits() == REMOVED && known.is_some_and(|(_, status)| status.is_removed)
     });
@@ -100,7 +100,7 @@ async fn a_node_that_was_removed_while_it_was_cut_off_knows_it() {
     network.cut(machines[2].label);
     remove(&nodes[0], nodes[2].local()).await;
     machines[2].reconnect();
-    eventually("it hears that it was removed", || async {
+    eventually("the node learns that it was removed", || async {
         nodes[2].is_removed()
     })
     .await;

@@ -1,5 +1,4 @@
-//! A follower that starts again cannot know when it answered its leader last, whose lease may run still: it votes for
-//! nobody until that is certainly over.
+//! Tests that a restarted follower does not vote until its previous leader's lease has certainly expired.
 
 use std::time::Duration;
 
@@ -16,7 +15,7 @@ use transport_memory::MemoryNetwork;
 /// Longer than this test takes.
 const LONG: Duration = Duration::from_secs(3_600);
 
-/// Asks a node whether it would vote in the system group for somebody whose log is longer than any.
+/// Sends a node a pre-vote request for the system group from a candidate with a longer log than any.
 async fn would_vote(network: &MemoryNetwork, node: u64) -> bool {
     let bus = network.bus(NodeId(99));
     let subjects = Subjects::new(&ClusterName::new("test").unwrap());
@@ -64,7 +63,7 @@ async fn a_follower_that_starts_again_keeps_what_it_promised() {
                 started = alone.start(config) => panic!("it has no quorum: {}", started.is_ok()),
                 votes = would_vote(&network, node) => votes,
             };
-            // What is left of it answers nobody any more.
+            // Disconnect the tasks that remain of this node.
             network.cut(alone.label);
             assert!(votes || pledge > Duration::ZERO, "nothing holds it back");
             refused += u32::from(!votes);

@@ -1,5 +1,7 @@
-//! A shard was founded with one voter, and that node's replica was moved away. When it comes back, its empty log gets the
-//! old entries, one of which says that it votes alone: it must not lead by that, however long the next ones take.
+//! Tests a node that gets back a shard of which it was once the only voter.
+//!
+//! Its empty log receives the old membership entry first. It must not become the leader because of that entry, however
+//! long the later ones take.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -15,9 +17,9 @@ use transport_memory::MemoryNetwork;
 const SHARD: ShardId = ShardId(0);
 /// Changes before the replica moves: many appends of a few entries each.
 const CHANGES: u64 = 60;
-/// An append with entries is longer, one without is shorter.
+/// A size between that of an empty append and one with entries.
 const ENTRIES_BYTES: usize = 200;
-/// Heartbeats over which the returned replica hears no more of the log: it may elect after each.
+/// The number of heartbeats during which the returned replica receives no entries and could start an election.
 const HEARTBEATS: u64 = 20;
 
 fn one_replica(label: u64) -> Config {

@@ -1,5 +1,6 @@
-//! What is committed is told to the followers of a busy shard later, and at once where somebody waits for it on one of
-//! them. Here "later" is never: no heartbeat comes, and entries are always close to each other.
+//! Tests that the delayed commit index of a busy shard is sent immediately if a request on a follower waits for it.
+//!
+//! The delay and the heartbeat interval are an hour here, so nothing else sends it.
 
 use std::time::Duration;
 
@@ -27,7 +28,7 @@ async fn start() -> Vec<Groups> {
     .await
 }
 
-/// The leader of the shard, and another replica.
+/// Returns the shard's leader and a follower.
 fn ends(nodes: &[Groups]) -> (&Groups, &Groups) {
     let leader = nodes.iter().find(|node| node.leads(SHARD)).unwrap();
     let follower = nodes.iter().find(|node| !node.leads(SHARD)).unwrap();
@@ -39,8 +40,8 @@ async fn applied(node: &Groups) -> u64 {
     units
 }
 
-/// Writes until the follower does not know of the last one; gives what the leader has then. An append that is repeated
-/// because a machine is slow tells it too.
+/// Writes until the follower has not applied the last write, and returns the leader's applied count. Several attempts
+/// may be needed, because a resent append carries the commit index.
 async fn write_untold(leader: &Groups, follower: &Groups) -> u64 {
     for number in 0..200 {
         write(leader, 0, number).await;
@@ -49,7 +50,7 @@ async fn write_untold(leader: &Groups, follower: &Groups) -> u64 {
             return units;
         }
     }
-    panic!("the follower is told of each write at once");
+    panic!("the follower learns of each commit immediately");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -69,7 +70,7 @@ async fn who_listens_on_a_follower_hears_at_once() {
     let listening = follower.subscribe(SHARD);
     write(leader, 0, 200).await;
     let units = applied(leader).await;
-    eventually("the follower is told", || async {
+    eventually("the follower learns of the commit", || async {
         applied(follower).await >= units
     })
     .await;

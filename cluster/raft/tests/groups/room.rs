@@ -1,4 +1,4 @@
-//! A disk that gets full while its node leads: the leads go to nodes with room, and come back.
+//! Tests that a node with a full disk transfers its leaderships, and regains some once it has free space.
 
 use crate::common::{Machine, eventually, start_all, write};
 use cluster_raft::Groups;
@@ -33,7 +33,7 @@ async fn a_leader_whose_disk_gets_full_hands_its_leads_over() {
     }
     assert_eq!(leads(&nodes[0]), 0);
     machines[0].resize_log_disk(1 << 30);
-    eventually("leads come back", || async {
+    eventually("the node leads again", || async {
         nodes[0].shortage().is_none() && leads(&nodes[0]) > 0
     })
     .await;

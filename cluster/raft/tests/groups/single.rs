@@ -1,5 +1,4 @@
-//! One node: it starts at once, keeps what it acknowledged through a stop and through a crash, and
-//! refuses to go on without its log.
+//! Tests of a single node: it keeps acknowledged writes across a stop and a crash, and does not start without its log.
 
 use std::time::Instant;
 

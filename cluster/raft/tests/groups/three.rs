@@ -1,5 +1,4 @@
-//! Three nodes in one process: they find each other, replicate, survive the loss of a leader, hand
-//! leads over, and take a replica back that missed more than the log still has.
+//! Tests of three nodes: discovery, replication, failover, leadership transfer, and catching up from a snapshot.
 
 use std::time::Duration;
 
@@ -30,7 +29,7 @@ async fn nodes_that_start_at_different_times_find_each_other() {
     let second = machines[1].start(config(2, Discovery::Expect(3), SHARDS));
     let mut early = std::pin::pin!(async { tokio::join!(first, second) });
     let waited = tokio::time::timeout(Duration::from_millis(800), &mut early).await;
-    assert!(waited.is_err(), "two of three do not begin a cluster");
+    assert!(waited.is_err(), "two of three nodes do not form a cluster");
     let third = machines[2].start(config(3, Discovery::Expect(3), SHARDS));
     let ((first, second), third) = tokio::join!(early, third);
     let nodes = [first.unwrap(), second.unwrap(), third.unwrap()];
@@ -105,7 +104,7 @@ async fn a_leader_that_hears_nobody_is_replaced_although_the_others_hear_it() {
         .await;
         let wait = write(others[0], shard, 2).await;
         println!("a write beside a deaf node took {wait:?}");
-        // Nobody could tell it: what it told the others holds for itself, too.
+        // It receives nothing, so it must have stepped down on its own before releasing the others.
         eventually("the deaf node leads no more", || async {
             !nodes[deaf].leads(ShardId(shard))
         })
@@ -122,7 +121,7 @@ async fn a_request_leaves_a_leader_that_was_replaced() {
     let machines = machines(&network, 3);
     let patient = |label| {
         let mut config = config(label, Discovery::Expect(3), SHARDS);
-        // Who waits for the leader that is lost waits longer than this test.
+        // A request that waits for the lost leader would outlast the test.
         config.cluster_limits.first_try_ms = 600_000;
         config.cluster_limits.request_ms = 600_000;
         config
@@ -148,8 +147,8 @@ async fn a_lead_is_handed_over_on_request_and_on_stop() {
     let nodes = start_all(&machines, SHARDS).await;
     let all: Vec<&Groups> = nodes.iter().collect();
     let shard = ShardId(1);
-    // Placement may be moving the lead itself just then.
-    eventually("the lead moved on request", || async {
+    // Placement may be transferring leadership at the same time.
+    eventually("leadership is transferred on request", || async {
         let Some(from) = leader(&all, shard) else {
             return false;
         };

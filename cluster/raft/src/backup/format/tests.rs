@@ -1,4 +1,4 @@
-//! Every truncation and every flipped bit of a small file is found out, and said where.
+//! Tests that the reader detects and locates every truncation and bit flip in a small file.
 
 use super::*;
 
@@ -86,7 +86,7 @@ fn a_bit_that_was_flipped_anywhere_is_found_out() {
         match found {
             Err(FormatError::Foreign) => assert!(at < MARK.len() * 8),
             Err(FormatError::Version { .. }) => assert_eq!(at / 8, MARK.len()),
-            // A length that leads behind the end.
+            // A corrupt length that points past the end of the file.
             Err(FormatError::Incomplete { .. }) => {}
             Err(FormatError::Damaged { offset, .. }) => assert!(offset <= at as u64 / 8),
             other => panic!("bit {at}: {other:?}"),

@@ -14,16 +14,16 @@ use super::super::{DriverParts, log_unreadable};
 /// How long one confirmation of leadership may take.
 const CONFIRM_DEADLINE: Duration = Duration::from_secs(2);
 
-/// Why a request is not sent.
+/// The reason why a request must not be sent.
 pub(super) enum Rejection {
     /// Its call has ended.
     Withdrawn,
-    /// Its call's time is over, although the shard has not processed that yet.
+    /// Its call has timed out, although the shard has not processed that yet.
     Expired,
 }
 
 impl Rejection {
-    /// The record that makes the shard drop the request.
+    /// Returns the report that makes the shard drop the request.
     pub(super) fn word(&self, request: &Dispatch) -> Option<Word> {
         matches!(self, Rejection::Expired).then(|| Word::Silence {
             attempt: request.attempt,
@@ -55,7 +55,7 @@ pub(super) async fn admit(parts: &DriverParts, request: &Dispatch) -> Result<(),
     }
 }
 
-/// Whether the time of the request's call is over.
+/// Returns whether the request's call has timed out.
 pub(super) fn is_expired(parts: &DriverParts, request: &Dispatch) -> bool {
     let is_over = |deadline_ms| deadline_ms <= parts.time.now_ms();
     request.deadline_ms.is_some_and(is_over)

@@ -1,6 +1,7 @@
-//! One attempt to ask a service on the bus. The lead's requests come before it, the service after it. Guarantees: the
-//! request names the step, the attempt, when nobody waits any more, and where to answer; where nobody listens it is
-//! published again each second, which counts as one attempt. Left to others: what the service says (`listen`).
+//! Runs one attempt of a request to a service on the bus.
+//!
+//! The request carries the idempotency key, the attempt number, the deadline and a reply subject. While the service has
+//! no subscribers, the request is republished every second within the same attempt.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,14 +13,14 @@ use transport::{BusError, HeaderError, Headers};
 
 use super::{DriverParts, Open, Sign, admission, note_attempt, reading, record};
 
-/// The step, as HTTP names it.
+/// The header with the step's key. It has the same name as in HTTP.
 const IDEMPOTENCY_KEY: &str = "Idempotency-Key";
-/// Counts the attempts, from 1.
+/// The header with the attempt number, starting at 1.
 const ATTEMPT: &str = "Troupe-Attempt";
-/// When nobody waits any more, in milliseconds since 1970.
+/// The header with the attempt's deadline, in Unix milliseconds.
 const DEADLINE: &str = "Troupe-Deadline";
 
-/// Asks until something is heard or the time of the attempt is over.
+/// Publishes the request until a report arrives or the attempt times out.
 pub(super) async fn ask(
     parts: Arc<DriverParts>,
     open: Arc<Open>,
@@ -40,8 +41,8 @@ pub(super) async fn ask(
     }
 }
 
-/// What came of it, and its error for the span. No word where it is being recorded already; nothing where nobody waits
-/// for this attempt any more.
+/// Returns the report to record (`None` if the listener records it) and the error for the span. Returns `None` if the
+/// attempt was abandoned.
 async fn attempt(
     parts: &DriverParts,
     signs: &mut mpsc::UnboundedReceiver<Sign>,
@@ -68,7 +69,7 @@ async fn attempt(
         let mut told = self::told(signs, patience_ms.min(left_ms)).await;
         let mut reason = unsent.clone();
         if matches!(told, Told::Nobody) {
-            reason = Some("nobody listens to its subject".to_owned());
+            reason = Some("the service's subject has no subscribers".to_owned());
             told = self::told(signs, limits.service_look_ms.min(left_ms)).await;
         }
         match told {
@@ -77,7 +78,7 @@ async fn attempt(
             Told::Nobody | Told::Nothing => {}
         }
         if reason.is_none() || parts.time.now_ms() >= request.until_ms {
-            let reason = reason.unwrap_or_else(|| "no word in time".to_owned());
+            let reason = reason.unwrap_or_else(|| "the service did not respond in time".to_owned());
             let word = Word::Silence {
                 attempt: request.attempt,
                 reason: reason.clone(),
@@ -87,7 +88,7 @@ async fn attempt(
     }
 }
 
-/// What an attempt is told within a time.
+/// The result of waiting for a notification.
 enum Told {
     Heard(Option<String>),
     Nobody,
@@ -105,11 +106,11 @@ async fn told(signs: &mut mpsc::UnboundedReceiver<Sign>, wait_ms: u64) -> Told {
     }
 }
 
-/// Why a request was not sent.
+/// The reason why a request was not published.
 enum Unsent {
-    /// It can never be.
+    /// The request can never be sent.
     Never(ServiceError),
-    /// There is no connection.
+    /// The bus is temporarily unavailable.
     Now(String),
 }
 
@@ -127,7 +128,7 @@ async fn publish(parts: &DriverParts, request: &Dispatch) -> Result<(), Unsent> 
     published.await.map_err(|error| match error {
         BusError::TooLarge { .. } => {
             let service = &request.service;
-            let what = format!("the message cannot be sent to the service {service}: {error}");
+            let what = format!("cannot send the message to the service {service}: {error}");
             never(codes::TOO_LARGE, what)
         }
         error => Unsent::Now(error.to_string()),

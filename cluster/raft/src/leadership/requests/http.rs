@@ -25,7 +25,7 @@ impl Attempts {
         }
     }
 
-    /// The task of one attempt.
+    /// Returns the task that runs one attempt.
     pub(super) fn start(
         &mut self,
         parts: Arc<DriverParts>,
@@ -59,7 +59,7 @@ struct Attempt {
 }
 
 impl Attempt {
-    /// Returns what is to be recorded.
+    /// Returns the report to record, if any.
     async fn run(
         &self,
         parts: &DriverParts,

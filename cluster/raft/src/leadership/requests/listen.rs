@@ -1,6 +1,6 @@
-//! Hears what services answer, at the reply subjects of a shard's requests. Any process comes before it, also one that
-//! answers much later; the shard's log after it. Guarantees: this node listens as long as it leads; an answer that
-//! itself asks for an answer gets one once it is recorded. Left to others: what is said (`reading`).
+//! Receives services' reports on the shard's reply subjects while this node is the leader.
+//!
+//! Any process may reply, at any time. A report that has its own reply subject is confirmed once it is committed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +19,7 @@ pub(super) async fn run(parts: Arc<DriverParts>, open: Arc<Open>) {
     let pattern = parts.router.endpoint.subjects.answers(parts.shard);
     let mut subscription = loop {
         let bus = &parts.router.endpoint.buses.traffic;
-        // A plain subscription: to a queue group a server does not report that nobody serves.
+        // Not a queue group, because the server sends no "no responders" status to those.
         match bus
             .subscribe(pattern.clone(), SubscribeOptions::default())
             .await
@@ -81,7 +81,7 @@ fn request_of(parts: &DriverParts, message: &BusMessage) -> Option<MessageId> {
     }
 }
 
-/// Records a word, and confirms it to who wants that.
+/// Records a report and confirms it if the sender asked for that.
 async fn take(parts: &DriverParts, request: MessageId, word: Word, message: Option<BusMessage>) {
     let wanted = record(parts, request, word).await;
     let message = message.filter(|message| message.reply.is_some());
@@ -89,8 +89,8 @@ async fn take(parts: &DriverParts, request: MessageId, word: Word, message: Opti
         let payload = Bytes::from(format!("{{\"wanted\":{wanted}}}"));
         let bus = &parts.router.endpoint.buses.traffic;
         if let Err(error) = bus.respond(&message, Headers::new(), payload).await {
-            // Who answered asks again, and is told then.
-            tracing::debug!(shard = %parts.shard, %error, "an answer could not be confirmed");
+            // The service retries and gets the confirmation then.
+            tracing::debug!(shard = %parts.shard, %error, "failed to confirm a service reply");
         }
     }
 }

@@ -30,7 +30,7 @@ impl Interval {
 }
 
 impl Pace {
-    /// Takes a reply. Returns a held note that has to be recorded before it, and what is recorded of the reply itself.
+    /// Accepts a report. Returns a held note that must be recorded first, and the report to record.
     pub(super) fn admit(
         &mut self,
         request: MessageId,
@@ -61,7 +61,7 @@ impl Pace {
         }
     }
 
-    /// When the next interval ends.
+    /// Returns when the next interval ends.
     pub(super) fn next_due_ms(&self) -> Option<u64> {
         self.0.values().map(|interval| interval.ends_ms).min()
     }

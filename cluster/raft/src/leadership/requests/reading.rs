@@ -1,6 +1,7 @@
-//! Reads what a service said. The bus comes before it, the log after it. Guarantees: errors are known as services of
-//! NATS report them, in headers; headers of a request that come back with the reply mean nothing. Left to others:
-//! what follows from an error (the shard).
+//! Parses the replies of services on the bus.
+//!
+//! Errors are recognised by the headers of the NATS service convention. Request headers that a service echoes are
+//! ignored.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -14,16 +15,16 @@ use vm::Data;
 
 use crate::ports::http::retry_after_ms;
 
-/// How long the service works on it, such as `30s`.
+/// The header with the time that the service still needs, such as `30s`.
 const WORKING: &str = "Troupe-Working";
-/// A code, as HTTP has them.
+/// The header with an HTTP-style status code.
 const ERROR_CODE: &str = "Nats-Service-Error-Code";
-/// What happened.
+/// The header with the error message.
 const ERROR: &str = "Nats-Service-Error";
-/// Seconds until it is worth another try, or the date from which on it is.
+/// The header with the earliest retry time, in seconds or as a date.
 const RETRY_AFTER: &str = "Retry-After";
 
-/// What a reply says.
+/// Parses a reply into a report.
 pub(super) fn word(message: &BusMessage, now_ms: u64) -> Word {
     if let Some(error) = error(message, now_ms) {
         return Word::Error(error);
@@ -35,7 +36,7 @@ pub(super) fn word(message: &BusMessage, now_ms: u64) -> Word {
         return body.map_or_else(unreadable, Word::Answer);
     };
     let Some(for_ms) = vm::duration_ms(working) else {
-        return unreadable(format!("`{WORKING}: {working}` is no time such as `30s`"));
+        return unreadable(format!("invalid duration in `{WORKING}: {working}`; expected a value such as `30s`"));
     };
     let note = payload.map(|payload| fitting(any_payload(payload).1));
     match note {
@@ -45,7 +46,7 @@ pub(super) fn word(message: &BusMessage, now_ms: u64) -> Word {
     }
 }
 
-/// A payload that need not be JSON, under the name that an `Http` response would give it: a value, a text, or Base64.
+/// Decodes a payload as JSON, a string or Base64, and returns it with the field name that an `Http` response would use.
 fn any_payload(payload: &[u8]) -> (&'static str, Data) {
     match vm::data::decode_text(payload) {
         Ok(text) => {
@@ -61,12 +62,12 @@ fn error(message: &BusMessage, now_ms: u64) -> Option<ServiceError> {
     let code = message.headers.get(ERROR_CODE);
     let text = message.headers.get(ERROR);
     code.or(text)?;
-    // A code that is no number is an error of the service all the same.
+    // A non-numeric code still indicates an error.
     let status = code.and_then(|code| code.parse().ok()).unwrap_or(500);
     if (200..300).contains(&status) {
         return None;
     }
-    let what = text.map_or_else(|| format!("the service said {status}"), str::to_owned);
+    let what = text.map_or_else(|| format!("the service returned status {status}"), str::to_owned);
     let retry_after = message.headers.get(RETRY_AFTER);
     let details =
         (!message.payload.is_empty()).then(|| Data::object_from([any_payload(&message.payload)]));
@@ -78,20 +79,20 @@ fn error(message: &BusMessage, now_ms: u64) -> Option<ServiceError> {
     })
 }
 
-/// The body as JSON, as programs on the bus read it.
+/// Encodes a body as JSON for the bus.
 pub(crate) fn to_json(body: &Body) -> Result<Bytes, String> {
     match body.data() {
         Ok(data) => Ok(Bytes::from(data.to_json())),
-        Err(error) => Err(format!("the message cannot be read: {error}")),
+        Err(error) => Err(format!("cannot decode the message: {error}")),
     }
 }
 
-/// The value of an answer, which has to fit a message.
+/// Parses a JSON reply, which must fit in a message.
 pub(crate) fn from_json(payload: &[u8]) -> Result<Body, String> {
     let text = vm::data::decode_text(payload)
-        .map_err(|error| format!("the service answered what is no text: {error}"))?;
+        .map_err(|error| format!("the service's reply is not valid text: {error}"))?;
     let data = vm::data::parse_foreign_json(&text, &vm::Limits::default(), true)
-        .map_err(|error| format!("the service answered what is no JSON: {error}"))?;
+        .map_err(|error| format!("the service's reply is not valid JSON: {error}"))?;
     fitting(data)
 }
 
@@ -100,7 +101,7 @@ fn fitting(data: Data) -> Result<Body, String> {
     let bytes = body.bytes().len();
     match bytes > BODY_BYTES_MAX {
         true => Err(format!(
-            "the service answered a value of {bytes} bytes, at most {BODY_BYTES_MAX} can be a message"
+            "the service's reply has {bytes} bytes, which exceeds the message limit of {BODY_BYTES_MAX} bytes"
         )),
         false => Ok(body),
     }
@@ -161,7 +162,7 @@ mod tests {
             panic!("no error");
         };
         assert_eq!(error.status, Some(503));
-        assert_eq!(error.summary(), "the service said 503: \"starting up\"");
+        assert_eq!(error.summary(), "the service returned status 503: \"starting up\"");
         let body = Body::from_data(Data::text("half done"));
         let note = heard(&[("Troupe-Working", "1s")], "half done");
         assert_eq!(note, Word::Progress { for_ms: 1000, body });

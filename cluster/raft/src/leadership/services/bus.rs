@@ -1,7 +1,7 @@
-//! `Bus`: `{ subject, message?, headers?, tag? }` is published. The shard's queue comes before it, whoever
-//! subscribes after it. Guarantees: what one worker publishes goes out in the order in which it was sent;
-//! while there is no connection it waits; the subjects of the cluster itself are refused. Left to
-//! others: delivery, which the bus does not promise.
+//! The built-in `Bus` service, which publishes `{ subject, message?, headers?, tag? }`.
+//!
+//! A worker's messages are published in send order and wait while the bus is disconnected. Reserved subjects are
+//! rejected. The bus does not guarantee delivery.
 
 use bytes::Bytes;
 use cluster::dispatch::Dispatch;
@@ -14,10 +14,10 @@ use crate::leadership::DriverParts;
 
 const FIELDS: [&str; 3] = ["subject", "message", "headers"];
 
-/// First tokens of subjects that are not for workers: our own, the server's, and answers to requests.
+/// The first tokens of reserved subjects, in addition to those that start with `$`.
 const PRIVATE: [&str; 2] = ["troupe", "_INBOX"];
 
-/// Publishes.
+/// Publishes one message.
 pub(super) async fn perform(
     parts: &DriverParts,
     request: &Dispatch,
@@ -30,8 +30,8 @@ pub(super) async fn perform(
         return Err(Fault {
             code: "E-bus-not-allowed",
             message: format!(
-                "workers of the namespace `{namespace}` may not publish on `{subject}`; an administrator allows it with `bus` in \
-                 [namespace.{namespace}] of access.toml"
+                "workers of the namespace `{namespace}` may not publish on `{subject}`; an administrator can \
+                 allow it with `bus` in [namespace.{namespace}] of access.toml"
             ),
             passing: false,
         });
@@ -39,14 +39,14 @@ pub(super) async fn perform(
     let mut headers = Headers::of_stamp(&request.stamp);
     let (named, secrets) = fields.headers()?;
     if !secrets.is_empty() {
-        return Err(Fault::request("only Http puts secrets into headers"));
+        return Err(Fault::request("only Http supports secrets in headers"));
     }
     for (name, value) in named {
         let small = name.to_ascii_lowercase();
         let is_own = |prefix: &str| small.starts_with(prefix);
         if headers.get(&name).is_some() || is_own("troupe-") || is_own("nats-") {
             return Err(Fault::request(format!(
-                "the header `{name}` is set by Bus itself; leave it out"
+                "the header `{name}` is set by Bus; remove it"
             )));
         }
         let set = headers.set(name, value);
@@ -71,7 +71,8 @@ fn subject(text: &str) -> Result<Subject, Fault> {
     let first = text.split('.').next().unwrap_or("");
     if PRIVATE.contains(&first) || first.starts_with('$') {
         return Err(Fault::request(format!(
-            "`{text}` is no subject for workers: those that begin with `troupe`, `_INBOX` or `$` are not theirs; send to a worker or service by its name instead"
+            "the subject `{text}` is reserved, like all that start with `troupe`, `_INBOX` or `$`; send to a \
+             worker or service by name instead"
         )));
     }
     Subject::new(text).map_err(|error| Fault::request(format!("`subject`: {error}")))

@@ -1,8 +1,8 @@
-//! `Http`: `{ method?, url, headers?, body? | base64?, timeout?, ok?, tag? }` becomes a request, and its
-//! response `{ type: "response", status, url, headers, body | base64, tag? }`. The shard's queue comes
-//! before it, the client after it. Guarantees: the key of the step goes along as `Idempotency-Key` and the
-//! message's trace as `traceparent`, the same at every attempt. Left to others: hosts, redirects, bytes (the
-//! client), which responses are errors (`outcome`).
+//! The built-in `Http` service.
+//!
+//! It turns `{ method?, url, headers?, body? | base64?, timeout?, ok?, tag? }` into a request, and the response into `{
+//! type: "response", status, url, headers, body | base64, tag? }`. Every attempt sends the step's key as
+//! `Idempotency-Key` and the message's trace as `traceparent`.
 
 mod outcome;
 mod webhook;
@@ -42,11 +42,11 @@ const OWN_HEADERS: [&str; 10] = [
     "upgrade",
 ];
 
-/// How long servers know the key of a request: a day, as providers of payments promise.
+/// How long servers are assumed to retain idempotency keys: one day, as payment providers do.
 const KEYS_KEPT_MS: u64 = 24 * 60 * 60 * 1000;
 
-/// Makes the request of a message. Where the answer is posted later, what goes wrong is an error of the call, and never
-/// what it waits for.
+/// Performs the request that a message describes. For a webhook, a failure becomes an error of the call and is never
+/// delivered as its reply.
 pub(super) async fn perform(
     parts: &DriverParts,
     call: &Dispatch,
@@ -70,12 +70,12 @@ async fn ask(parts: &DriverParts, call: &Dispatch, body: &Data) -> Result<Perfor
     if body.property("timeout").is_none_or(Data::is_nullish) {
         let mut time_ms = time_of_attempt_ms(call, parts.time.now_ms());
         if hooked.is_some() {
-            // The call's time is for the posted answer, not for this response.
+            // The call's timeout covers the webhook reply, not this response.
             time_ms = time_ms.min(parts.limits.http_deadline_ms_max);
         }
         request.deadline = request.deadline.max(Duration::from_millis(time_ms));
     }
-    // Where nothing can be made of an error but a message, every response is an answer.
+    // If the shard can deliver errors only as messages, every response is a reply.
     let wanted = match call.attempts {
         Some(_) => Wanted::read(&Fields::read("Http", body, &FIELDS)?)?,
         None => Wanted::Any,
@@ -88,7 +88,8 @@ async fn ask(parts: &DriverParts, call: &Dispatch, body: &Data) -> Result<Perfor
         return Err(Fault {
             code: codes::OUTCOME_UNKNOWN,
             message: format!(
-                "{} {} may have been made more than a day ago; the server may have forgotten its key",
+                "{} {} may have been sent more than a day ago, so the server may no longer recognise its \
+                 idempotency key",
                 request.method, request.url
             ),
             passing: false,
@@ -104,7 +105,7 @@ async fn ask(parts: &DriverParts, call: &Dispatch, body: &Data) -> Result<Perfor
                 (_, performed) => performed,
             })
         }
-        // The server may have taken it, and post the answer.
+        // The server may have received the request and may still call the webhook.
         Err(error) if hooked.is_some() && is_last && error.leaves_unknown() => {
             Ok(Performed::Begun(None))
         }
@@ -116,7 +117,7 @@ async fn ask(parts: &DriverParts, call: &Dispatch, body: &Data) -> Result<Perfor
     }
 }
 
-/// This attempt's share of the time that its call has left; zero if the call has no `timeout`.
+/// Returns this attempt's share of the call's remaining time, or zero if the call has no `timeout`.
 fn time_of_attempt_ms(call: &Dispatch, now_ms: u64) -> u64 {
     /// Lets the call's own timer fire first, so that a timeout is reported in one way.
     const MARGIN_MS: u64 = 1_000;
@@ -136,7 +137,7 @@ fn time_of_attempt_ms(call: &Dispatch, now_ms: u64) -> u64 {
     share_ms.saturating_add(MARGIN_MS)
 }
 
-/// Whether a server may do again what it has done, because it keeps the keys of requests for a day.
+/// Returns whether a retry is unsafe because the server may have expired the idempotency key.
 fn is_forgotten(call: &Dispatch, method: &str, now_ms: u64) -> bool {
     let first_ms = call.stamp.time.millis();
     let changes = matches!(method, "POST" | "PATCH");
@@ -151,7 +152,7 @@ fn fault(error: &HttpError) -> Fault {
     }
 }
 
-/// The request that a message asks for.
+/// Builds the request that a message describes.
 fn request(
     (stamp, key): (&Stamp, StepKey),
     body: &Data,
@@ -161,7 +162,7 @@ fn request(
     let method = fields.text("method")?.unwrap_or_else(|| "GET".to_owned());
     let method = method.to_ascii_uppercase();
     let (mut headers, secrets) = fields.headers()?;
-    // Names of HTTP's headers are the same in any case.
+    // HTTP header names are case-insensitive.
     headers
         .iter_mut()
         .for_each(|(name, _)| name.make_ascii_lowercase());
@@ -171,13 +172,13 @@ fn request(
     let mut names = names.chain(secrets.iter().map(|header| &header.name));
     if let Some(name) = names.find(|name| OWN_HEADERS.contains(&name.as_str())) {
         return Err(Fault::request(format!(
-            "the header `{name}` is set by Http itself; leave it out"
+            "the header `{name}` is set by Http; remove it"
         )));
     }
     let (payload, media_type) = payload(&fields)?;
     if !payload.is_empty() && matches!(method.as_str(), "GET" | "HEAD") {
         return Err(Fault::request(format!(
-            "a {method} request has no body; give a `method` such as \"POST\""
+            "a {method} request cannot have a body; specify a `method` such as \"POST\""
         )));
     }
     if let Some(media_type) = media_type.filter(|_| !named(&headers, "content-type")) {
@@ -187,7 +188,7 @@ fn request(
         let key = MessageId(key.0).to_string();
         headers.push(("idempotency-key".to_owned(), key));
     }
-    // What the server does hangs below the span of this call.
+    // The server's spans become children of this call's span.
     let trace = stamp.trace.child(stamp.id, HopKind::Effect);
     headers.push(("traceparent".to_owned(), trace.traceparent()));
     if let Some(state) = &trace.state {
@@ -206,14 +207,14 @@ fn request(
     })
 }
 
-/// The bytes to send, and what they are where the message does not say.
+/// Returns the request body and its default content type.
 fn payload(fields: &Fields<'_>) -> Result<(Bytes, Option<&'static str>), Fault> {
     match (fields.get("body"), fields.text("base64")?) {
-        (Some(_), Some(_)) => Err(Fault::request("a request has `body` or `base64`, not both")),
+        (Some(_), Some(_)) => Err(Fault::request("a request cannot have both `body` and `base64`")),
         (None, None) => Ok((Bytes::new(), None)),
         (None, Some(text)) => match BASE64.decode(text) {
             Ok(bytes) => Ok((Bytes::from(bytes), Some("application/octet-stream"))),
-            Err(error) => Err(Fault::request(format!("`base64` is none: {error}"))),
+            Err(error) => Err(Fault::request(format!("`base64` is not valid Base64: {error}"))),
         },
         (Some(Data::Text(text)), None) => {
             let text = text.to_string_lossy();
@@ -235,7 +236,7 @@ fn deadline(fields: &Fields<'_>, limits: &DriverLimits) -> Result<Duration, Faul
     }
 }
 
-/// What the sender is told.
+/// Returns the fields of the response message.
 fn said(response: &HttpResponse) -> Vec<(&'static str, Data)> {
     let headers = response.headers.iter();
     let headers = headers.map(|(name, value)| (name.as_str().into(), Data::text(value.as_str())));
@@ -250,13 +251,13 @@ fn said(response: &HttpResponse) -> Vec<(&'static str, Data)> {
     fields
 }
 
-/// JSON as its value, text as text, anything else in Base64. Text in another charset than UTF-8 has both forms.
+/// Returns the body as a JSON value, a string or Base64. Text in a charset other than UTF-8 is returned in both forms.
 fn body_of(response: &HttpResponse) -> Vec<(&'static str, Data)> {
     let mut headers = response.headers.iter();
     let content_type = headers.find(|(name, _)| name == "content-type");
     let content_type = content_type.map_or("", |(_, value)| value.as_str());
     let media_type = content_type.split(';').next().unwrap_or("").trim();
-    // The names of media types have no case.
+    // Media types are case-insensitive.
     let media_type = media_type.to_ascii_lowercase();
     let is_json = media_type == "application/json" || media_type.ends_with("+json");
     let declared = charset::of(content_type);

@@ -1,7 +1,7 @@
-//! `Log`: any value becomes a record in this node's log. The shard's queue comes before it, whatever
-//! `tracing` writes to after it. Guarantees: records of one worker are in the order in which they were
-//! sent, and name the trace, worker, run and step that sent them; one that is written again after a
-//! change of leaders has the same message id. Left to others: formats and filters (`node`).
+//! The built-in `Log` service, which writes any value to this node's log.
+//!
+//! A worker's records keep their send order and identify the trace, worker, run and step. A record that is repeated
+//! after a leader change has the same message id.
 
 use cluster::dispatch::Dispatch;
 use cluster::query;
@@ -10,7 +10,7 @@ use vm::Data;
 
 use crate::leadership::DriverParts;
 
-/// The target of these records, by which a filter finds them.
+/// The `tracing` target of these records.
 const TARGET: &str = "worker";
 
 /// Writes the record.
@@ -43,7 +43,7 @@ pub(super) fn perform(parts: &DriverParts, call: &Dispatch, body: &Data) {
     }
 }
 
-/// What `level` says, in small letters.
+/// Returns the `level` property in lower case.
 fn level(body: &Data) -> String {
     match body.property("level") {
         Some(Data::Text(text)) => text.to_string_lossy().to_ascii_lowercase(),
@@ -51,7 +51,7 @@ fn level(body: &Data) -> String {
     }
 }
 
-/// The text of a record, and all else in it as JSON.
+/// Splits a record into its message and its remaining fields as JSON.
 fn split(body: &Data) -> (String, String) {
     let Data::Object(object) = body else {
         return match body {
@@ -78,7 +78,7 @@ fn split(body: &Data) -> (String, String) {
     (message.unwrap_or_default(), record)
 }
 
-/// The run and step whose turn sent the record: its cause was taken there, in this very shard.
+/// Returns the run and step that sent the record, by looking up its cause in this shard.
 fn turn_of(parts: &DriverParts, call: &Dispatch) -> Option<(String, u64)> {
     let cause = call.stamp.cause?;
     let record = query::message(&*parts.reader, cause).ok()??;

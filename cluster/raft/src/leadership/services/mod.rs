@@ -1,7 +1,7 @@
-//! The built-in services, performed by the leader of the sender's shard. `requests` comes before it, the
-//! network or this node's log after it, and `Heard` brings the answer into the log. Guarantees: a
-//! request that cannot be carried out is answered with an error that has a code; an answer fits a
-//! message. Left to others: queues and backoff (the shard's state), the client's own rules (`http`).
+//! The built-in services, which the leader of the sender's shard performs.
+//!
+//! A failed request produces an error with a code, and every reply fits in a message. The shard owns the queues and the
+//! backoff.
 
 mod bus;
 mod http;
@@ -16,12 +16,12 @@ use vm::Data;
 use super::DriverParts;
 use crate::ports::http::BAD_REQUEST;
 
-/// Why a request was not carried out.
+/// An error from a built-in service.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Fault {
     code: &'static str,
     message: String,
-    /// Whether the same request may succeed later.
+    /// Whether a retry may succeed.
     passing: bool,
 }
 
@@ -35,21 +35,21 @@ impl Fault {
     }
 }
 
-/// What a service did.
+/// The result of a request to a built-in service.
 enum Performed {
-    /// It is done, and there is nothing to say.
+    /// Success without a reply.
     Done,
-    /// This goes back.
+    /// Success with a reply of these fields.
     Said(Vec<(&'static str, Data)>),
-    /// The answer is posted later; this is what came first, where something did.
+    /// The reply will arrive by webhook. Contains the immediate response, if any.
     Begun(Option<Vec<(&'static str, Data)>>),
-    /// This goes back where the service is not asked again. Without it, the sender gets the error.
+    /// An error. If no retry remains, the sender gets the fields as a reply, or the error if there are none.
     Refused(Box<ServiceError>, Option<Vec<(&'static str, Data)>>),
-    /// Not now: it is tried again later.
+    /// The service is temporarily unavailable, and the request is retried.
     Later(String),
 }
 
-/// Whether the messages to a service are performed one after the other, as they were sent.
+/// Returns whether a service's requests are performed sequentially, in send order.
 pub(super) const fn is_ordered(service: BuiltIn) -> bool {
     match service {
         BuiltIn::Bus | BuiltIn::Log => true,
@@ -58,7 +58,7 @@ pub(super) const fn is_ordered(service: BuiltIn) -> bool {
     }
 }
 
-/// Performs one message. The text says why it was not done, for its span.
+/// Performs one request. Returns the report and the error for the span.
 pub(super) async fn perform(
     parts: &DriverParts,
     service: BuiltIn,
@@ -114,13 +114,15 @@ fn too_large() -> Fault {
     Fault {
         code: "E-http-too-large",
         message: format!(
-            "the response does not fit a message: as a value it has more than {BODY_BYTES_MAX} bytes, or nests too deeply"
+            "the response does not fit in a message: as a value it exceeds {BODY_BYTES_MAX} bytes or is nested \
+             too deeply"
         ),
         passing: false,
     }
 }
 
-/// The error, which a sender without another wish gets as a message, and as text.
+/// Returns the report of a failure, including the error message that the sender gets by default, and the error for the
+/// span.
 fn failed(service: BuiltIn, tag: Option<&Data>, fault: &Fault) -> (Word, Option<String>) {
     let fields = vec![
         ("type", Data::text("error")),
@@ -129,7 +131,7 @@ fn failed(service: BuiltIn, tag: Option<&Data>, fault: &Fault) -> (Word, Option<
         ("message", Data::text(fault.message.as_str())),
         ("passing", Data::Boolean(fault.passing)),
     ];
-    // Without the tag where that is what does not fit.
+    // Omit the tag if the message is too large with it.
     let said = answer(fields.clone(), tag).or_else(|| answer(fields, None));
     let why = format!("{}: {}", fault.code, fault.message);
     let mut error = ServiceError::new(fault.code, fault.message.as_str(), fault.passing);
@@ -137,7 +139,7 @@ fn failed(service: BuiltIn, tag: Option<&Data>, fault: &Fault) -> (Word, Option<
     (Word::Error(error), Some(why))
 }
 
-/// A message of these fields and the tag of the request; none where it is too large.
+/// Builds a reply from `fields` and the request's tag. Returns `None` if it is too large.
 fn answer(mut fields: Vec<(&'static str, Data)>, tag: Option<&Data>) -> Option<Body> {
     if let Some(tag) = tag {
         fields.push(("tag", tag.clone()));

@@ -1,13 +1,12 @@
-//! Reads the fields of a request to a built-in service. A service comes after it. Guarantees: what is not
-//! understood is refused with the field's name, so that a misspelled field is noticed. Left to others:
-//! what a field means.
+//! Parses the fields of a request to a built-in service. Unknown fields are rejected by name, so that typos are
+//! noticed.
 
 use vm::Data;
 
 use super::Fault;
 use crate::ports::http::SecretHeader;
 
-/// Names and values, and those whose values are secrets of the node.
+/// The plain headers, and the headers whose values are secrets of the node.
 type Headers = (Vec<(String, String)>, Vec<SecretHeader>);
 
 /// The fields of a request.
@@ -17,7 +16,7 @@ pub(super) struct Fields<'d> {
 }
 
 impl<'d> Fields<'d> {
-    /// The request, where it is an object with no fields but `known` ones, `type` and `tag`.
+    /// Checks that `body` is an object with only `known` fields, `type` and `tag`.
     pub(super) fn read(
         service: &'static str,
         body: &'d Data,
@@ -25,7 +24,7 @@ impl<'d> Fields<'d> {
     ) -> Result<Self, Fault> {
         let Data::Object(object) = body else {
             return Err(Fault::request(format!(
-                "a message to {service} is an object with the fields {}",
+                "a message to {service} must be an object with the fields {}",
                 known.join(", ")
             )));
         };
@@ -33,7 +32,7 @@ impl<'d> Fields<'d> {
             let key = key.to_string_lossy();
             if !known.contains(&key.as_str()) && key != "type" && key != "tag" {
                 return Err(Fault::request(format!(
-                    "{service} knows no field `{key}`; it knows {}",
+                    "{service} has no field `{key}`; the valid fields are {}",
                     known.join(", ")
                 )));
             }
@@ -41,13 +40,13 @@ impl<'d> Fields<'d> {
         Ok(Self { service, body })
     }
 
-    /// A field that may be absent.
+    /// Returns an optional field.
     pub(super) fn get(&self, name: &str) -> Option<&'d Data> {
         let value = self.body.property(name)?;
         (!value.is_nullish()).then_some(value)
     }
 
-    /// A text that may be absent.
+    /// Returns an optional string field.
     pub(super) fn text(&self, name: &str) -> Result<Option<String>, Fault> {
         match self.get(name) {
             None => Ok(None),
@@ -56,13 +55,13 @@ impl<'d> Fields<'d> {
         }
     }
 
-    /// A text that must be there.
+    /// Returns a required string field.
     pub(super) fn required(&self, name: &str) -> Result<String, Fault> {
-        let missing = || Fault::request(format!("a message to {} needs `{name}`", self.service));
+        let missing = || Fault::request(format!("a message to {} requires `{name}`", self.service));
         self.text(name)?.ok_or_else(missing)
     }
 
-    /// A number that may be absent.
+    /// Returns an optional number field.
     pub(super) fn number(&self, name: &str) -> Result<Option<f64>, Fault> {
         match self.get(name) {
             None => Ok(None),
@@ -71,7 +70,8 @@ impl<'d> Fields<'d> {
         }
     }
 
-    /// Names as they were written, with their values; numbers count as text. Those of `{ secret, prefix? }` come apart.
+    /// Returns the headers with their original names. Numbers and booleans become strings, and `{ secret, prefix? }`
+    /// values are returned separately.
     pub(super) fn headers(&self) -> Result<Headers, Fault> {
         let object = match self.get("headers") {
             None => return Ok(Default::default()),
@@ -97,16 +97,16 @@ impl<'d> Fields<'d> {
         Ok((headers, secrets))
     }
 
-    /// Says what a field is not.
+    /// Returns the error for a field of the wrong type.
     pub(super) fn not(&self, name: &str, what: &str) -> Fault {
         Fault::request(format!(
-            "`{name}` of a message to {} is {what}",
+            "`{name}` of a message to {} must be {what}",
             self.service
         ))
     }
 }
 
-/// `{ secret: "stripe", prefix: "Bearer " }`
+/// Parses a value such as `{ secret: "stripe", prefix: "Bearer " }`.
 fn secret(name: &str, value: &Data) -> Option<SecretHeader> {
     let Data::Object(object) = value else {
         return None;

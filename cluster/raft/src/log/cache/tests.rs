@@ -1,4 +1,4 @@
-//! The cache stays within its bound, keeps unbroken runs, and never drops what waits.
+//! Tests that the cache stays within its limit, has no gaps, and retains unflushed entries.
 
 use super::*;
 

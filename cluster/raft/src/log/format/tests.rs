@@ -1,4 +1,4 @@
-//! Frames parse back, and only in the very use of the file that they were written in.
+//! Tests that records round-trip, and that stale records of a reused file do not parse.
 
 use super::*;
 

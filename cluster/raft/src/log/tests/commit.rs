@@ -1,4 +1,4 @@
-//! One flush serves all that wait; nothing is told before it; after a failure nothing goes on.
+//! Tests of group commit: requests share a flush, complete only after it, and all fail after a write failure.
 
 use super::*;
 use crate::ports::disk::Disk;
@@ -91,7 +91,7 @@ fn a_failed_flush_poisons_the_log() {
     rig.flush();
     let failure = caught.get().unwrap().unwrap_err();
     assert_eq!(failure.code(), "E-log-poisoned");
-    // Nothing is tried again, though the disk would work.
+    // Nothing is retried, although the disk would work.
     let writes = rig.disk.counters().writes;
     let vote = rig
         .log
@@ -100,7 +100,7 @@ fn a_failed_flush_poisons_the_log() {
     assert_eq!(rig.log.check_accepting(), Err(failure));
     rig.flush();
     assert_eq!(rig.disk.counters().writes, writes);
-    // What was flushed is there after a restart, and the log works again.
+    // Flushed entries survive a restart, and the log works again.
     let mut rig = rig.crash(3).unwrap();
     assert_eq!(rig.entries(1)[..2], [(0, vec![0; 10]), (1, vec![1; 10])]);
     let next = rig.entries(1).len() as u64;
@@ -115,7 +115,7 @@ fn what_is_read_after_a_failed_flush_is_on_disk_before_it_counts() {
     rig.disk.fail_flush_after(0);
     rig.flush();
     assert!(!outcome.is_flushed());
-    // Only the process ends: the system's memory has the write that its disk does not have.
+    // Only the process restarts, so the page cache still has the write that the disk lacks.
     let mut rig = Rig::open(rig.disk, tiny()).unwrap();
     assert_eq!(rig.entries(1).len(), 3);
     rig.fill(1, 3, 1, 10);
@@ -172,7 +172,7 @@ fn a_full_disk_does_not_let_an_accepted_append_be_half_there() {
     let mut rig = Rig::new(tiny());
     rig.fill(1, 0, 2, 100);
     rig.disk.set_capacity_bytes(0);
-    // Accepted before the shortage is seen; the queue is longer than what is left of both files.
+    // These are accepted before the shortage is detected, and exceed the space left in both files.
     let outcomes: Vec<Outcome> = (0..16)
         .map(|number| rig.append(1, 2 + number, &[&[9; 1500]]))
         .collect();
@@ -190,7 +190,7 @@ fn a_full_disk_does_not_let_an_accepted_append_be_half_there() {
             .all(|outcome| !outcome.is_flushed())
     );
     assert_eq!(rig.entries(1).len(), 2 + flushed);
-    // Room again: the log goes on where it stopped, in memory and on disk.
+    // With free space again, the log continues where it stopped.
     rig.disk.set_capacity_bytes(u64::MAX);
     rig.fill(1, 2 + flushed as u64, 2, 100);
     let rig = rig.crash(5).unwrap();

@@ -1,5 +1,5 @@
-//! A damaged byte: in something flushed earlier it stops the log from opening, with file and
-//! offset; in the last write it looks like a torn one and only that write is cut.
+//! Tests of corruption. Damage in an earlier write prevents opening and is located; damage in the last write counts as
+//! a torn write, which is dropped.
 
 use super::*;
 use crate::log::format::{HEADER_BYTES, segment_name};
@@ -28,7 +28,7 @@ fn assert_corrupt(error: &LogError, name: &str, at: std::ops::Range<u64>) {
     assert!(error.to_string().contains(name));
 }
 
-/// The end of what has been written to the first segment.
+/// Returns the end offset of the data in the first segment.
 fn written_end(rig: &Rig) -> u64 {
     HEADER_BYTES as u64 + rig.log.statistics().bytes
 }
@@ -64,7 +64,7 @@ fn a_flipped_bit_in_the_last_write_is_a_torn_tail() {
         disk.flip_bit(&segment_name(1), offset).unwrap();
         let mut rig = Rig::open(disk, tiny()).unwrap();
         assert_eq!(rig.entries(1).len(), 3, "offset {offset}");
-        // What was cut never comes back, whatever is written over it.
+        // The dropped write never reappears, whatever overwrites it.
         rig.fill(1, 3, 1, 1);
         let rig = rig.crash(2).unwrap();
         assert_eq!(rig.entries(1)[3], (3, vec![3]));

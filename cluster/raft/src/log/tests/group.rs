@@ -1,5 +1,4 @@
-//! The adapter of a group and its encoding: what is stored comes back, reads are bounded, and a
-//! log on real files survives being closed and opened.
+//! Tests of `GroupLog` and its encoding: round trips, bounded reads, and restarts on real files.
 
 use std::collections::BTreeSet;
 
@@ -142,7 +141,7 @@ fn an_append_is_told_only_after_the_flush() {
     assert!((&mut told).now_or_never().is_none());
     rig.flush();
     block_on(told).unwrap().unwrap();
-    // A failure reaches it too.
+    // The callback also receives failures.
     let (tell, told) = TypeConfig::<TokioRuntime>::oneshot();
     let callback = IOFlushed::signal(tell);
     block_on(store.append([entry(1, data(10))], callback)).unwrap();
@@ -159,7 +158,7 @@ fn entries_that_were_replaced_give_way_to_what_was_applied() {
         (state.last_purged_log_id, state.last_log_id)
     };
     let (first, last) = (log_id(3, 9, 0), log_id(3, 9, 9));
-    // What was applied, and where the log begins and ends after that.
+    // Each case: the applied log id, and the expected purged and last ids.
     let newer = Some(log_id(4, 8, 6));
     for (applied, wanted) in [
         (log_id(4, 8, 6), (newer, newer)),

@@ -1,7 +1,7 @@
-//! Random appends, truncations, purges, votes and departures over several groups, with failed
-//! flushes, failed writes and crashes that lose and tear what was not flushed, against a model.
-//! After every restart the log must equal the model after some prefix of the records that were
-//! accepted, and that prefix must hold everything acknowledged. `TROUPE_SEED` runs one seed.
+//! Checks the log against a model under random operations, I/O failures and crashes with torn writes.
+//!
+//! After each restart the log must equal the model after some prefix of the accepted records, and that prefix must
+//! include every acknowledged one. `TROUPE_SEED` runs one seed.
 
 use std::collections::BTreeMap;
 
@@ -56,7 +56,7 @@ fn apply(model: &mut Model, group: u64, change: &Change) {
     }
 }
 
-/// One record that was accepted, and the request that tells its fate.
+/// An accepted record and the outcome of its request.
 struct Accepted {
     group: u64,
     change: Change,
@@ -68,9 +68,9 @@ struct Run {
     rig: Rig,
     /// The log as of the last restart.
     base: Model,
-    /// What was accepted since, in order.
+    /// The records accepted since then, in order.
     accepted: Vec<Accepted>,
-    /// Everything accepted applied.
+    /// The model with all accepted records applied.
     current: Model,
     saved_committed: BTreeMap<u64, u64>,
     counter: u64,
@@ -280,7 +280,7 @@ fn check_committed(rig: &Rig, saved: &BTreeMap<u64, u64>) {
             continue;
         };
         let mark: u64 = std::str::from_utf8(&mark).unwrap().parse().unwrap();
-        // A group that was forgotten may come back with the mark that it had.
+        // A removed group may reappear with its old marker.
         let newest = saved.get(&group).copied().unwrap_or(u64::MAX);
         assert!(mark <= newest, "group {group}: {mark}, saved was {newest}");
     }
@@ -293,12 +293,12 @@ fn run(seed: u64) -> (u64, u64, u64) {
         for _ in 0..acts {
             run.act();
             if run.random.below(3) == 0 {
-                assert!(run.step(), "nothing was made to fail");
+                assert!(run.step(), "no failure was injected");
             }
         }
         assert!(
             matches(&run.rig, &run.current),
-            "what is accepted is readable"
+            "accepted records are readable"
         );
         match run.random.below(3) {
             0 => run.rig.disk.fail_flush_after(run.random.below(5)),

@@ -1,4 +1,4 @@
-//! Which payloads the log names: as appended, truncated, purged and forgotten, and the same after a crash.
+//! Tests that the log tracks payload references through appends, truncations, purges, removals and crashes.
 
 use super::*;
 use crate::log::encode_entry;
@@ -8,7 +8,7 @@ fn reference(number: u64) -> Reference {
     Reference::of(&number.to_le_bytes())
 }
 
-/// An entry that names the payload of its index, or one that has its own commands.
+/// Returns an entry that refers to the payload of its index if `names` is set, or else has inline commands.
 fn entry(index: u64, names: bool) -> Vec<u8> {
     let data = match names {
         true => reference(index).entry(b"stamp"),
@@ -62,7 +62,7 @@ fn the_log_knows_what_its_entries_name_also_after_a_crash() {
 fn what_is_moved_forward_or_forgotten_is_counted_once_or_not_at_all() {
     let mut rig = Rig::new(tiny());
     append(&mut rig, 3, 0..2, true);
-    // Other groups fill segments, until the entries of the first are rewritten in front of them.
+    // Another group fills segments until compaction moves the first group's entries.
     for round in 0..200 {
         append(&mut rig, 4, round * 8..round * 8 + 8, false);
         rig.purge(4, round * 8 + 6);

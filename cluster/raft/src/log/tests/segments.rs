@@ -1,5 +1,4 @@
-//! Segments come and go: files are reused without showing what they held, old ones are not pinned
-//! by a slow group, and every crash in between leaves a log that opens.
+//! Tests of segment reuse and compaction, including crashes at every step.
 
 use super::*;
 use crate::log::format::{segment_sequence, spare_sequence};
@@ -36,7 +35,7 @@ fn purged_segments_are_reused_and_show_nothing_old() {
     assert!(statistics.segments <= 3, "{statistics:?}");
     assert!(rig.disk.list().unwrap().len() <= 6);
     assert!(segments_on(&rig.disk)[0] > 8);
-    // Every reused file still holds whole records of its former use behind the new ones.
+    // Every reused file still contains intact stale records after the new ones.
     let rig = rig.crash(4).unwrap();
     let entries = rig.entries(1);
     assert_eq!(entries.len(), 1);
@@ -79,7 +78,7 @@ fn a_slow_group_does_not_pin_old_segments() {
     let expected: Vec<(u64, Vec<u8>)> =
         (0..3).map(|index| (index, vec![index as u8; 50])).collect();
     assert_eq!(rig.entries(2), expected);
-    // The vote comes from a checkpoint, the entries from where they were moved to.
+    // The vote is recovered from a checkpoint, and the entries from their new location.
     let mut rig = rig.crash(6).unwrap();
     assert_eq!(rig.entries(2), expected);
     let vote = rig.log.group_state(GroupId(3)).vote;
@@ -100,7 +99,7 @@ fn what_is_dropped_while_it_waits_to_be_moved_stays_dropped() {
     rig.purge(1, 98);
     rig.flush();
     let mut rig = Rig::open(rig.disk.crash(1), tiny()).unwrap();
-    // One step moves only a part; the rest is chosen already.
+    // One step moves only some of the planned entries.
     assert!(rig.writer.step());
     let moved = rig.log.statistics().entries_moved;
     assert!((1..4).contains(&moved), "{moved}");
@@ -124,7 +123,7 @@ fn moving_stops_when_there_is_no_room_and_goes_on_when_there_is() {
     rig.fill(1, 0, 100, 500);
     rig.purge(1, 98);
     rig.flush();
-    // Many segments are pinned by group 2. Now the disk gets full, to the last byte of the log.
+    // Group 2 pins many segments. Now fill the disk and the log completely.
     let disk = rig.disk.clone();
     disk.set_capacity_bytes(disk.list().unwrap().len() as u64 * 8192 + 100);
     let mut next = 100;

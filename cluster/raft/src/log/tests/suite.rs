@@ -1,5 +1,4 @@
-//! openraft's own storage suite against `GroupLog`, on both disks. The state machine here only
-//! keeps what the suite asks for; the real one is not the log's business.
+//! Runs openraft's storage test suite against `GroupLog` on both disks, with a minimal state machine.
 
 use std::io;
 

@@ -1,4 +1,4 @@
-//! The files of payloads on a disk that loses what was not flushed.
+//! Tests of the payload store on a disk that loses unflushed data.
 
 use super::*;
 use crate::ports::disk::MemoryDisk;
@@ -40,7 +40,7 @@ async fn what_was_acknowledged_survives_any_crash_and_nothing_torn_is_read() {
         for (reference, bytes) in &payloads[..2] {
             store.put(*reference, bytes).unwrap();
         }
-        // The third fails in its middle, at a write, a flush, or between the two of its name.
+        // The third `put` fails at its write, its data flush or its directory flush.
         match seed % 3 {
             0 => disk.fail_write_after(0),
             step => disk.fail_flush_after(step - 1),
@@ -108,7 +108,7 @@ async fn what_nothing_names_goes_after_a_while_and_what_is_named_stays() {
     tokio::time::advance(grace).await;
     assert_eq!(store.sweep(&live).unwrap(), 1);
     assert!(store.has(named.0) && !store.has(unnamed.0));
-    // It was named until now, and asking for it keeps it as well.
+    // It was referenced until now, and `has` restarts the grace period too.
     tokio::time::advance(grace - Duration::from_secs(1)).await;
     assert!(store.has(named.0));
     tokio::time::advance(Duration::from_secs(2)).await;
@@ -129,7 +129,7 @@ async fn what_is_claimed_stays_however_long_its_entry_waits() {
     tokio::time::advance(Duration::from_secs(600)).await;
     assert_eq!(store.sweep(&BTreeSet::new()).unwrap(), 0);
     drop(claims);
-    // The log may name it only a moment later.
+    // The grace period covers the time until the log refers to it.
     assert_eq!(store.sweep(&BTreeSet::new()).unwrap(), 0);
     tokio::time::advance(Duration::from_secs(61)).await;
     assert_eq!(store.sweep(&BTreeSet::new()).unwrap(), 1);

@@ -1,6 +1,5 @@
-//! The disk port on real files, all in one folder. It comes after the log; the file system comes
-//! after it. Guarantees: flushes are `fdatasync`, a name is durable after `fsync` of the folder.
-//! Left to others: whether the device honours a flush.
+//! Implements the disk port on a directory of real files. Data is flushed with `File::sync_data`, and names by syncing
+//! the directory.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -12,27 +11,26 @@ use rustix::fs::FallocateFlags;
 
 use super::{Disk, DiskFile, Fill};
 
-/// Bytes of zeros written at once when a file is filled. The kernel keeps what was written at once as one
-/// piece of its cache, and each later write into a piece costs it a walk over the piece, and is counted
-/// as if all of it were written: with 1 MiB, a flush of 2.4 KiB took up to 70 % more CPU.
+/// The write size for zero-filling. The page cache keeps each write as one folio, and a later small write costs time in
+/// proportion to the folio's size: with 1 MiB, flushing 2.4 KiB took up to 70% more CPU.
 const ZERO_BYTES: usize = 4 << 10;
 
-/// Zeros after which the file is flushed, so that another file's flush never waits for all of it.
+/// The flush interval while zero-filling, so that another file's flush never waits for the whole file.
 const ZEROS_FLUSHED_BYTES: u64 = 1 << 20;
 
-/// A folder of real files.
+/// A directory of real files.
 #[derive(Debug)]
 pub struct FileDisk {
     folder: PathBuf,
-    /// Kept open: its `fsync` makes names durable.
+    /// The open directory, for `fsync`.
     directory: File,
 }
 
 impl FileDisk {
-    /// Opens a folder, making it (and its parents) if it is not there.
+    /// Opens a directory, creating it and its parents if necessary.
     ///
     /// # Errors
-    /// What the file system reports.
+    /// Any I/O error.
     pub fn open(folder: &Path) -> io::Result<Self> {
         std::fs::create_dir_all(folder)?;
         let directory = File::open(folder)?;
@@ -85,7 +83,7 @@ impl Disk for FileDisk {
             .create_new(true)
             .open(&path)?;
         if let Err(error) = Self::fill(&file, length_bytes, fill) {
-            // The half-made file only takes room; the error that matters is the first.
+            // Best effort: the first error is the one to report.
             let _ = std::fs::remove_file(&path);
             return Err(error);
         }
@@ -111,7 +109,7 @@ impl Disk for FileDisk {
     fn list(&self) -> io::Result<Vec<String>> {
         let mut names = Vec::new();
         for entry in std::fs::read_dir(&self.folder)? {
-            // A name that is not text cannot be one of ours.
+            // A name that is not UTF-8 cannot be one of ours.
             if let Ok(name) = entry?.file_name().into_string() {
                 names.push(name);
             }

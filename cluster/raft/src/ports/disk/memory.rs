@@ -1,7 +1,7 @@
-//! The disk port in memory, for tests and simulation. It comes after the log; a model medium comes
-//! after it, kept in `medium`. Guarantees: what was flushed survives `crash`; of what was not, a
-//! seed decides what is dropped, kept or torn; a crash fences every older handle. It can fail a
-//! flush or a write, run out of room, lose a bit, and it counts. Left to others: time.
+//! Implements the disk port in memory, with fault injection for tests and the simulation.
+//!
+//! Flushed data survives `crash`; a seed decides which unflushed data is lost, kept or torn. The disk can also fail a
+//! flush or a write, run out of space, and flip a bit.
 
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -16,16 +16,16 @@ use medium::Medium;
 #[derive(Clone)]
 pub struct MemoryDisk {
     medium: Arc<Mutex<Medium>>,
-    /// The life of the machine that this handle belongs to.
+    /// The number of crashes before this handle was created. A later crash invalidates the handle.
     incarnation: u64,
 }
 
-/// What a memory disk has counted since it was made.
+/// The counters of a memory disk since its creation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct DiskCounters {
     /// Flushes of a file's data.
     pub flushes: u64,
-    /// Flushes of the folder.
+    /// Flushes of the directory.
     pub directory_flushes: u64,
     /// Writes, of any length.
     pub writes: u64,
@@ -40,7 +40,7 @@ impl Default for MemoryDisk {
 }
 
 impl MemoryDisk {
-    /// An empty disk with room for `capacity_bytes` of files.
+    /// Creates an empty disk with a capacity of `capacity_bytes`.
     #[must_use]
     pub fn new(capacity_bytes: u64) -> Self {
         Self {
@@ -49,9 +49,8 @@ impl MemoryDisk {
         }
     }
 
-    /// The machine stops now. Of everything not flushed, `seed` decides what is lost and where
-    /// the last write is torn. All handles to this disk fail from now on; the returned one is the
-    /// disk as the restarted machine finds it.
+    /// Simulates a power failure. `seed` decides which unflushed data is lost and where the last write is torn. All
+    /// existing handles fail from now on, and the returned one sees the disk after the restart.
     #[must_use]
     pub fn crash(&self, seed: u64) -> Self {
         let mut medium = self.lock();
@@ -62,17 +61,17 @@ impl MemoryDisk {
         }
     }
 
-    /// Makes the flush after `flushes_before` more of them fail, once.
+    /// Makes one flush fail, after `flushes_before` successful ones.
     pub fn fail_flush_after(&self, flushes_before: u64) {
         self.lock().fail_flush_after = Some(flushes_before);
     }
 
-    /// Makes the write after `writes_before` more of them fail half done, once.
+    /// Makes one write fail halfway, after `writes_before` successful ones.
     pub fn fail_write_after(&self, writes_before: u64) {
         self.lock().fail_write_after = Some(writes_before);
     }
 
-    /// Changes the room for files. Files that are there stay.
+    /// Changes the capacity without removing any files.
     pub fn set_capacity_bytes(&self, capacity_bytes: u64) {
         self.lock().capacity_bytes = capacity_bytes;
     }
@@ -85,7 +84,7 @@ impl MemoryDisk {
         self.lock().flip_bit(name, offset)
     }
 
-    /// What was counted so far.
+    /// Returns the disk's counters.
     #[must_use]
     pub fn counters(&self) -> DiskCounters {
         self.lock().counters
@@ -103,7 +102,7 @@ impl MemoryDisk {
         if medium.incarnation == self.incarnation {
             Ok(medium)
         } else {
-            Err(io::Error::other("the machine of this handle has crashed"))
+            Err(io::Error::other("the disk has crashed since this handle was opened"))
         }
     }
 

@@ -8,7 +8,7 @@ use std::borrow::Cow;
 /// characters.
 const WINDOWS_1252: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}\u{90}‘’“”•–—˜™š›œ\u{9d}žŸ";
 
-/// The `charset` parameter of a content type.
+/// Returns the `charset` parameter of a content type.
 #[must_use]
 pub fn of(content_type: &str) -> Option<&str> {
     content_type.split(';').skip(1).find_map(|parameter| {

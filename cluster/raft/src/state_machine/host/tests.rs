@@ -1,6 +1,4 @@
-//! Snapshots: what they hold before the first flush, and that nothing waits for one.
-//!
-//! Before it: the state machine under test. After it: nothing.
+//! Tests that a snapshot can be built before the first flush, and that building one does not block apply.
 
 use std::sync::mpsc;
 use std::time::Duration;
@@ -48,10 +46,10 @@ async fn a_snapshot_is_built_also_before_the_store_flushed_anything() {
     assert_eq!(snapshot.meta.last_log_id, Some(log_id(0)));
 }
 
-/// A store whose disk writes a table for as long as the test wants: only then a view is there.
+/// A store whose `view` blocks until the test releases it.
 struct Writing {
     inner: Box<dyn StateStore>,
-    /// Says that a view is waited for, and takes the word that it may be there.
+    /// Signals that `view` is blocked, and receives the release.
     view: Arc<Mutex<(mpsc::Sender<()>, mpsc::Receiver<()>)>>,
 }
 
@@ -186,7 +184,7 @@ async fn entries_are_applied_while_a_snapshot_waits_for_the_disk() {
         .await
         .unwrap()
         .unwrap();
-    // It waits, and these do not.
+    // The snapshot is blocked, but these entries are applied.
     apply(1).await;
     apply(2).await;
     assert_eq!(host.last_applied(), Some(log_id(2)));

@@ -1,4 +1,4 @@
-//! An engine that computes something wrong once, as a flipped bit in memory would make it.
+//! An engine that computes one wrong result on demand, as a bit flip in memory would.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -12,17 +12,17 @@ use cluster::record::{Failure, KeptState, LabelsRecord};
 use transport::Address;
 use vm::CallId;
 
-/// What is added to the count of the next worker that takes a turn; nothing while it is 0.
+/// The amount to add to the count of the next worker that takes a turn; 0 if disarmed.
 #[derive(Clone, Default)]
 pub struct Fault(Arc<AtomicI64>);
 
 impl Fault {
-    /// The next turn adds this to its worker's count.
+    /// Makes the next turn add `amount` to its worker's count.
     pub fn strike(&self, amount: i64) {
         self.0.store(amount, Ordering::SeqCst);
     }
 
-    /// Whether it did.
+    /// Returns whether the fault has been injected.
     pub fn has_struck(&self) -> bool {
         self.0.load(Ordering::SeqCst) == 0
     }
@@ -31,7 +31,7 @@ impl Fault {
         self.0.swap(0, Ordering::SeqCst)
     }
 
-    /// The engine that it strikes.
+    /// Returns an engine that injects this fault.
     pub fn engine(&self) -> Arc<dyn Engine> {
         Arc::new(Faulty(self.clone()))
     }

@@ -1,4 +1,4 @@
-//! A node's end of the bus on which what it asks others may be lost, or answered late, as the test says.
+//! A bus wrapper that drops or delays a node's requests according to a rule.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,20 +10,20 @@ use transport::{
     Subscription,
 };
 
-/// What becomes of a request.
+/// The treatment of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fate {
-    /// It passes.
+    /// It is delivered normally.
     Passes,
-    /// Nobody hears it.
+    /// It is dropped.
     IsLost,
-    /// Its answer comes so much later.
+    /// Its response is delayed.
     IsLate(Duration),
-    /// It is heard so much later: what is asked next may overtake it.
+    /// It is delayed, so that later requests may overtake it.
     IsHeld(Duration),
 }
 
-/// Says what becomes of a request, by its subject and its bytes.
+/// Chooses the treatment of a request from its subject and payload.
 pub type Rule = Arc<dyn Fn(&Subject, &Bytes) -> Fate + Send + Sync>;
 
 pub struct RuledBus {

@@ -1,5 +1,4 @@
-//! Nodes in one process for the tests of groups: a network, disks and stores in memory that survive
-//! a node, and waiting by polling.
+//! Helpers for running nodes in one process, with an in-memory network and with disks and stores that outlive a node.
 #![allow(dead_code, unreachable_pub)]
 
 pub mod damage;
@@ -34,10 +33,10 @@ use transport::span::{NoSpans, SpanSink};
 use transport::{Bus, ClusterName, NodeId, ShardId};
 use transport_memory::MemoryNetwork;
 
-/// How long anything may take in a test on a busy machine.
+/// The timeout of any wait, long enough for a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
-/// What stays of a node when its process ends.
+/// The disks and ports of a node, which outlive its process.
 pub struct Machine {
     pub label: NodeId,
     network: MemoryNetwork,
@@ -111,7 +110,7 @@ impl Machine {
         }
     }
 
-    /// What a restore onto it works with.
+    /// Returns the ports for restoring a backup onto this machine.
     pub fn restore_ports(&self) -> RestorePorts {
         RestorePorts {
             identity_disk: Arc::new(self.identity.clone()),
@@ -123,7 +122,7 @@ impl Machine {
         }
     }
 
-    /// Its stores make nothing durable by themselves: a disk that does not keep up.
+    /// Makes its stores flush only on demand, like a disk that does not keep up.
     pub fn never_flush(&mut self) {
         self.stores = MemoryStores::new(FlushMode::OnDemand);
     }
@@ -133,7 +132,7 @@ impl Machine {
         self.http = client;
     }
 
-    /// Gives its spans to `sink`.
+    /// Sends its spans to `sink`.
     pub fn trace_to(&mut self, sink: Arc<dyn SpanSink>) {
         self.spans = sink;
     }
@@ -143,32 +142,32 @@ impl Machine {
         self.engine = engine;
     }
 
-    /// What it asks others goes by that rule.
+    /// Applies `rule` to its outgoing requests.
     pub fn ask_by(&mut self, rule: Rule) {
         self.rule = Some(rule);
     }
 
-    /// Goes by that clock.
+    /// Uses `clock` as its clock.
     pub fn go_by(&mut self, clock: Arc<dyn Clock>) {
         self.clock = clock;
     }
 
-    /// The files of its identity folder.
+    /// Lists its identity directory.
     pub fn identity_files(&self) -> Vec<String> {
         self.identity.list().unwrap()
     }
 
-    /// The folder of snapshots that it is receiving.
+    /// Returns its directory for incoming snapshots.
     pub fn spool(&self) -> &MemoryDisk {
         &self.spool
     }
 
-    /// The folder of its large payloads.
+    /// Returns its directory of external payloads.
     pub fn payloads(&self) -> &MemoryDisk {
         &self.payloads
     }
 
-    /// Its state stores.
+    /// Returns its state stores.
     pub fn stores(&self) -> &MemoryStores {
         &self.stores
     }
@@ -177,7 +176,7 @@ impl Machine {
         Groups::start(config, self.ports()).await
     }
 
-    /// The process ends at once, and the machine loses what it did not flush.
+    /// Simulates a power failure: the node stops and unflushed data is lost.
     pub fn crash(&mut self, groups: Groups, seed: u64) {
         self.network.cut(self.label);
         drop(groups);
@@ -198,17 +197,17 @@ impl Machine {
         self.network = network.clone();
     }
 
-    /// The disk of its log has that many bytes from now on.
+    /// Sets the capacity of its log disk.
     pub fn resize_log_disk(&self, bytes: u64) {
         self.log.set_capacity_bytes(bytes);
     }
 
-    /// The flush of its log after so many more fails.
+    /// Makes a log flush fail after `flushes` successful ones.
     pub fn fail_log_flush_after(&self, flushes: u64) {
         self.log.fail_flush_after(flushes);
     }
 
-    /// Another machine with a copy of this one's identity and log, whose place on the network is `label`.
+    /// Returns a machine with a copy of this one's identity and log, connected to the network as `label`.
     pub fn copy(&self, label: u64) -> Self {
         let copy = Self::new(&self.network, label);
         for (from, to) in [(&self.identity, &copy.identity), (&self.log, &copy.log)] {
@@ -229,13 +228,13 @@ impl Machine {
         self.damaged.lock().unwrap().insert(group);
     }
 
-    /// The machine loses its log folder.
+    /// Deletes its log directory.
     pub fn lose_log(&mut self) {
         self.log = MemoryDisk::new(1 << 30);
     }
 }
 
-/// What the tests log, by `RUST_LOG`: errors, unless it names another level.
+/// Returns the log level from `RUST_LOG`, which defaults to errors only.
 fn log_level() -> LevelFilter {
     let wanted = std::env::var("RUST_LOG").ok();
     wanted
@@ -292,7 +291,7 @@ where
     }
 }
 
-/// A command that changes the state and can be told from others.
+/// Returns a command that changes the state in a way that depends on `number`.
 pub fn change(number: u64) -> Command {
     let limits = cluster::limits::ShardLimits {
         dead_letters: number,
@@ -301,7 +300,7 @@ pub fn change(number: u64) -> Command {
     Command::Configure(Box::new(limits))
 }
 
-/// Writes one change to a shard through `node`, and says how long it took.
+/// Writes one change to a shard through `node`, and returns the latency.
 pub async fn write(node: &Groups, shard: u32, number: u64) -> Duration {
     let began = Instant::now();
     let submitted = node.submit(ShardId(shard), vec![change(number)], PATIENCE);
@@ -309,7 +308,7 @@ pub async fn write(node: &Groups, shard: u32, number: u64) -> Duration {
     began.elapsed()
 }
 
-/// The hash of each shard on a node, with the units applied.
+/// Returns the applied entries and the state hash of each shard on a node.
 pub async fn hashes(node: &Groups) -> Vec<(ShardId, u64, Option<StateHash>)> {
     let status = node.status().await;
     let shards = status.shards.into_iter();

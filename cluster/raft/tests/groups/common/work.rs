@@ -1,4 +1,4 @@
-//! Work that goes from shard to shard, for tests that count what arrived.
+//! A cross-shard workload for tests that count delivered messages.
 
 use std::future::Future;
 
@@ -12,13 +12,13 @@ use super::workers::{address, count, send};
 use super::{PATIENCE, eventually};
 
 pub const SHARDS: u32 = 4;
-/// Counters that send on to another, and as many that only count.
+/// The number of forwarding counters, and of the sinks that they send to.
 pub const COUNTERS: u64 = 12;
 
-/// Messages that are said at a time.
+/// The number of messages sent concurrently.
 const AT_A_TIME: u64 = 48;
 
-/// Work that goes from shard to shard: each message to a counter has it add, and tell another one to add.
+/// A workload in which each message increments a counter, which then increments its sink.
 pub struct Work {
     pub sequence: u64,
     pub said: Vec<i64>,
@@ -32,7 +32,7 @@ impl Work {
         }
     }
 
-    /// Says it to so many counters in turn, to some of them at a time; each is acknowledged.
+    /// Sends `messages` messages to the counters in turn, and waits until all are acknowledged.
     pub async fn go_on(&mut self, node: &Groups, messages: u64) {
         let mut left = messages;
         while left > 0 {
@@ -59,9 +59,9 @@ impl Work {
         node.submit(shard_of(&to, SHARDS), vec![command], PATIENCE)
     }
 
-    /// Waits until every counter has what was said, and no more.
+    /// Waits until every sink has exactly the messages that were sent.
     pub async fn await_all(&self, node: &Groups) {
-        eventually("everything said arrived", || async {
+        eventually("all sent messages arrive", || async {
             let counted = self.counted(node).await;
             let over = counted.iter().zip(&self.said).any(|(got, said)| got > said);
             assert!(!over, "doubled: {counted:?} of {:?}", self.said);
@@ -70,13 +70,13 @@ impl Work {
         .await;
     }
 
-    /// What arrived, by counter; nothing where a shard cannot be read here.
+    /// Returns the count of each sink, or zeros if a shard cannot be read on `node`.
     pub async fn counted(&self, node: &Groups) -> Vec<i64> {
         let known = all(node, "Sink", 1000).await;
         known.unwrap_or_else(|| vec![0; COUNTERS as usize])
     }
 
-    /// What arrived, and then what the counters that send on were told, where all can be read here.
+    /// Returns the counts of the sinks and of the counters, if all can be read on `node`.
     pub async fn both(&self, node: &Groups) -> Option<(Vec<i64>, Vec<i64>)> {
         let arrived = all(node, "Sink", 1000).await?;
         Some((arrived, all(node, "Counter", 0).await?))

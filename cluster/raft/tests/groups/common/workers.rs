@@ -1,4 +1,4 @@
-//! Model workers for the tests of groups: deployed, addressed and sent to as a door would.
+//! Helpers that deploy model workers and send to them as a gateway would.
 
 use cluster::command::{Activate, DoorHeader, DoorSequence, Install, SendRequest};
 use cluster::engine::model::{ModelProgram, ModelRun, ModelWorker};
@@ -23,7 +23,7 @@ fn worker(name: &str) -> ModelWorker {
     }
 }
 
-/// Gives the names to the program in every shard.
+/// Installs and activates the program in every shard.
 pub async fn deploy(node: &Groups, shards: u32) {
     let program = ModelProgram {
         workers: vec![worker("Counter"), worker("Sink")],
@@ -51,7 +51,7 @@ pub async fn deploy(node: &Groups, shards: u32) {
     }
 }
 
-/// The id of the message that the door of `node` gives that sequence.
+/// Returns the message id that the gateway of `node` assigns to `sequence`.
 pub fn message_id(node: &Groups, sequence: u64) -> MessageId {
     MessageId::root(&DoorOrigin {
         cluster: node.cluster().unwrap(),
@@ -61,7 +61,7 @@ pub fn message_id(node: &Groups, sequence: u64) -> MessageId {
     })
 }
 
-/// A message through the door of `node`.
+/// Returns a message as sent through the gateway of `node`.
 pub fn send(node: &Groups, sequence: u64, to: Address, body: Body) -> Command {
     let id = message_id(node, sequence);
     Command::Send(SendRequest {
@@ -80,7 +80,7 @@ pub fn send(node: &Groups, sequence: u64, to: Address, body: Body) -> Command {
     })
 }
 
-/// What a worker's `Add`s have added up to.
+/// Returns the sum of a worker's `Add`s.
 pub fn count(reader: &dyn StateRead, of: &Address) -> i64 {
     let view = query::instance(reader, of).unwrap().unwrap();
     ModelRun::read(&view.snapshot.unwrap()).unwrap().count

@@ -1,6 +1,6 @@
-//! What a response is to its sender: an answer, or an error by its status. The client comes before it, the log after it.
-//! Guarantees: without `ok` every response is an answer, whatever its status, once the service is not asked again.
-//! Left to others: whether it is asked again (the shard).
+//! Classifies an HTTP response as a reply or an error.
+//!
+//! Without `ok`, every response is a reply once no retry remains, whatever its status. The shard decides on retries.
 
 use cluster::Body;
 use cluster::dispatch::{Dispatch, ServiceError, may_pass};
@@ -11,21 +11,21 @@ use super::super::{Fault, Performed};
 use super::said;
 use crate::ports::http::{HttpResponse, retry_after_ms};
 
-/// The code of a status that the request does not take for an answer.
+/// The error code for a status that the request does not accept.
 const STATUS: &str = "E-http-status";
 
-/// Which responses are answers.
+/// The statuses that count as replies.
 pub(super) enum Wanted {
-    /// All.
+    /// Any status.
     Any,
-    /// Those of success, and of these statuses.
+    /// A 2xx status or one of these.
     Success(Vec<u16>),
 }
 
 impl Wanted {
-    /// What the field `ok` says.
+    /// Parses the `ok` field.
     pub(super) fn read(fields: &Fields<'_>) -> Result<Wanted, Fault> {
-        let wrong = || fields.not("ok", "no `true` and no array of statuses such as [404]");
+        let wrong = || fields.not("ok", "`true` or an array of statuses such as [404]");
         let status = |value: &Data| match value {
             Data::Number(number) if (100.0..600.0).contains(number) && number.fract() == 0.0 => {
                 Ok(*number as u16)
@@ -50,13 +50,13 @@ impl Wanted {
         }
     }
 
-    /// Whether an error without a response is a message to the sender, as it is for who takes every response.
+    /// Returns whether a transport error is delivered to the sender as a message.
     pub(super) const fn tells_errors(&self) -> bool {
         matches!(self, Wanted::Any)
     }
 }
 
-/// What a response means.
+/// Classifies a response.
 pub(super) fn performed(
     request: &Dispatch,
     wanted: &Wanted,
@@ -71,7 +71,7 @@ pub(super) fn performed(
     }
     let mut headers = response.headers.iter();
     let retry_after = headers.find(|(name, _)| name == "retry-after");
-    let what = format!("{} answered {status}", response.url);
+    let what = format!("{} returned status {status}", response.url);
     let details = said(response).into_iter();
     let details = details.filter(|(name, _)| !matches!(*name, "type" | "status"));
     let details = Data::object(details.map(|(name, value)| (name.into(), value)).collect());

@@ -1,7 +1,6 @@
-//! `webhook: "notify.url"`: the server gets an address in its body, and posts the answer there once it has it.
+//! Implements `webhook: "notify.url"`, which inserts a callback URL at that path in the request body.
 //!
-//! Before it: the message. After it: the same message with the address in place; the response to it is progress.
-//! Leaves to others: who posts there (the node's HTTP interface), and what a token is (the shard).
+//! The server posts the reply to that URL later. The immediate response counts as progress.
 
 use cluster::dispatch::Dispatch;
 use transport::{ShardId, hex};
@@ -10,13 +9,13 @@ use vm::data::PropertyTable;
 
 use super::Fault;
 
-/// Whether the answer to a message is to be posted.
+/// Returns whether a message specifies a webhook.
 pub(super) fn is_wanted(message: &Data) -> bool {
     let webhook = message.property("webhook");
     webhook.is_some_and(|webhook| !webhook.is_nullish())
 }
 
-/// The message with the address for the answer where it wants it; none where it wants none.
+/// Returns the message with the callback URL inserted, or `None` if it specifies no webhook.
 pub(super) fn placed(
     (public_url, shard): (&str, ShardId),
     call: &Dispatch,
@@ -27,12 +26,13 @@ pub(super) fn placed(
         Some(Data::Text(path)) => path.to_string_lossy(),
         Some(_) => {
             let what =
-                "`webhook` names a property of `body`, such as \"notify\" or \"links.notify\"";
+                "`webhook` must name a property of `body`, such as \"notify\" or \"links.notify\"";
             return Err(Fault::request(what));
         }
     };
     let (Some(token), Some(_)) = (call.token, call.call) else {
-        let what = "`webhook` waits for an answer: use `call`, once all nodes have this release";
+        let what = "`webhook` waits for a reply, so it requires `call`, and all nodes must run a release that \
+                    supports it";
         return Err(Fault::request(what));
     };
     let step = hex(&call.key.0);
@@ -43,7 +43,7 @@ pub(super) fn placed(
     Ok(Some(replaced(&placed, "webhook", None)))
 }
 
-/// A value with a text at a place inside it.
+/// Returns `value` with `text` inserted at the path `names`.
 fn with(value: Option<&Data>, names: &[&str], text: &str) -> Result<Data, Fault> {
     let Some((name, inner)) = names.split_first() else {
         return Ok(Data::text(text));
@@ -56,12 +56,12 @@ fn with(value: Option<&Data>, names: &[&str], text: &str) -> Result<Data, Fault>
             Ok(replaced(value.unwrap_or(&Data::Null), name, Some(part)))
         }
         Some(_) => Err(Fault::request(
-            "`webhook` needs a `body` that is an object: it gets the address as a property",
+            "`webhook` requires `body` to be an object, because the callback URL is added as a property",
         )),
     }
 }
 
-/// An object with another value of a property, or without it.
+/// Returns a copy of `object` with a property set or removed.
 fn replaced(object: &Data, name: &str, value: Option<Data>) -> Data {
     let mut properties = match object {
         Data::Object(object) => object.properties().clone(),

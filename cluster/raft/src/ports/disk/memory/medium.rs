@@ -1,8 +1,7 @@
-//! The medium of a memory disk: files, names, and what of both is not durable yet. It comes after
-//! `MemoryDisk`. Guarantees: `crash` keeps every flushed byte and name, and of the rest a random
-//! choice: names as a prefix of the changes, writes in any combination, the last one torn by
-//! sectors; what a failed flush was to write is read as before, and no later flush writes it, as
-//! with Linux. Left to others: fencing.
+//! The storage model behind `MemoryDisk`: files, names, and their unflushed changes.
+//!
+//! A crash keeps everything flushed, a random prefix of the name changes, and a random subset of the writes, the last
+//! of which may be torn. As on Linux, data whose flush failed stays readable, but no later flush writes it.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -21,7 +20,7 @@ pub(super) struct Medium {
     files: BTreeMap<u64, Contents>,
     names: BTreeMap<String, u64>,
     durable_names: BTreeMap<String, u64>,
-    /// The names after each change since the last flush of the folder.
+    /// The names after each change since the last directory flush.
     unsynced_names: Vec<BTreeMap<String, u64>>,
     next_file: u64,
 }
@@ -138,7 +137,7 @@ impl Medium {
         contents.unsynced.push((start, kept.to_vec()));
         self.counters.written_bytes += kept.len() as u64;
         if torn {
-            return Err(io::Error::other("this write was made to fail"));
+            return Err(io::Error::other("injected write failure"));
         }
         Ok(())
     }
@@ -189,7 +188,7 @@ impl Medium {
         Ok(())
     }
 
-    /// Drops what was not flushed, by `seed`.
+    /// Discards unflushed data as determined by `seed`.
     pub(super) fn crash(&mut self, seed: u64) {
         let mut random = Random(seed);
         self.incarnation += 1;
@@ -211,7 +210,7 @@ impl Medium {
 
     fn check_flush(&mut self) -> io::Result<()> {
         if count_down(&mut self.fail_flush_after) {
-            return Err(io::Error::other("this flush was made to fail"));
+            return Err(io::Error::other("injected flush failure"));
         }
         Ok(())
     }
@@ -239,7 +238,7 @@ impl Contents {
         self.visible = self.durable.clone();
     }
 
-    /// A third of the time nothing of the write is there, a third a prefix, a third some sectors.
+    /// Keeps nothing of the write, a prefix, or random sectors, with equal probability.
     fn tear(&mut self, start: usize, bytes: &[u8], random: &mut Random) {
         match random.below(3) {
             0 => {}
@@ -268,7 +267,7 @@ fn contents(files: &mut BTreeMap<u64, Contents>, file: u64) -> io::Result<&mut C
         .ok_or_else(|| io::ErrorKind::NotFound.into())
 }
 
-/// True when a counter that was set has run down; it is then unset.
+/// Decrements a set counter. Returns true and unsets it if it was zero.
 fn count_down(counter: &mut Option<u64>) -> bool {
     match counter {
         Some(0) => {

@@ -1,4 +1,4 @@
-//! What the memory disk promises, and that it does not promise more.
+//! Tests that the memory disk keeps flushed data and can lose everything else.
 
 use super::*;
 
