@@ -11,9 +11,9 @@ use std::sync::mpsc::{Sender, channel};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use cluster_raft::disk::FileDisk;
 use cluster_raft::limits::LogLimits;
 use cluster_raft::log::{GroupId, Log, LogConfig};
+use cluster_raft::ports::disk::FileDisk;
 
 const ENTRY_BYTES: usize = 200;
 const ROUNDS: usize = 3;

@@ -75,7 +75,9 @@ pub enum ProposeError {
         hint: Option<NodeId>,
     },
     /// The proposal queue is full.
-    #[error("E-overloaded: the proposal queue of {group} is full; try again in {retry_after_ms} ms")]
+    #[error(
+        "E-overloaded: the proposal queue of {group} is full; try again in {retry_after_ms} ms"
+    )]
     Overloaded {
         /// The group's display name.
         group: String,

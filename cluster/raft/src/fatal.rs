@@ -28,10 +28,7 @@ impl Fatal {
             if let Some(reason) = reasons.borrow_and_update().clone() {
                 return reason;
             }
-            reasons
-                .changed()
-                .await
-                .expect("`self` owns the sender");
+            reasons.changed().await.expect("`self` owns the sender");
         }
     }
 }

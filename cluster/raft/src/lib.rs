@@ -19,6 +19,7 @@ pub mod limits;
 pub mod log;
 pub mod membership;
 pub mod node;
+mod operation;
 pub mod payloads;
 pub mod placement;
 pub mod ports;
@@ -33,17 +34,4 @@ pub mod state_machine;
 pub mod status;
 pub mod types;
 
-pub use errors as proposer;
-pub use group::timing as settings;
-pub use membership::discovery as bootstrap;
-pub use node::{self as groups, beginning};
 pub use node::{Config, Groups, Ports, StartError};
-pub use ports::{disk, http, reach};
-pub use rpc as network;
-pub use rpc as remote;
-pub use state_machine::{apply_threads as apply, memory};
-pub use status::Status;
-
-pub mod driver {
-    pub use crate::state_machine::news as waiters;
-}

@@ -1,11 +1,12 @@
 //! Tests that receiving a large snapshot uses little memory.
+#![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used)]
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use cluster::store::Pair;
-use cluster_raft::disk::{Disk, FileDisk};
+use cluster_raft::ports::disk::{Disk, FileDisk};
 use cluster_raft::state_machine::spool::Spool;
 
 /// The size of the snapshot, and the allowed memory growth while receiving it.

@@ -180,10 +180,7 @@ mod tests {
         assert_eq!((stats.p10, stats.p50, stats.p90), (0, 3, 3));
         assert_eq!(stats.p99, u64::MAX);
         let shown = AsciiChart::new().add("sizes", histogram).to_string();
-        assert!(
-            shown.starts_with("sizes: 10 values, p50 3"),
-            "{shown}"
-        );
+        assert!(shown.starts_with("sizes: 10 values, p50 3"), "{shown}");
     }
 
     #[test]

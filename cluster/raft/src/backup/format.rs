@@ -89,9 +89,7 @@ pub enum FormatError {
         found: u8,
     },
     /// The file is truncated.
-    #[error(
-        "E-backup-incomplete: the backup is truncated at byte {offset}"
-    )]
+    #[error("E-backup-incomplete: the backup is truncated at byte {offset}")]
     Incomplete {
         /// The offset at which the file ends.
         offset: u64,

@@ -184,11 +184,16 @@ impl Holds {
     async fn hold_tail(&self, backup: u64, shard: ShardId) -> Result<(), HoldError> {
         let section = self.section(backup, group_of(shard))?;
         let local = self.router.local(shard);
-        let local = local.ok_or_else(|| HoldError::new("this node no longer has a replica of the shard"))?;
+        let local = local
+            .ok_or_else(|| HoldError::new("this node no longer has a replica of the shard"))?;
         let mut applied = local.group.host().watch_applied();
         let reader = Arc::clone(&local.reader);
         let made = applied.wait_for(|_| query::last_cut(&*reader).is_ok_and(|cut| cut >= backup));
-        let late = |_| HoldError::new(format!("timed out waiting for shard {shard} to apply the cut"));
+        let late = |_| {
+            HoldError::new(format!(
+                "timed out waiting for shard {shard} to apply the cut"
+            ))
+        };
         let made = tokio::time::timeout(TAIL_PATIENCE, made).await;
         made.map_err(late)?.map_err(HoldError::new)?;
         let end = units(local.group.host().last_applied());
@@ -219,7 +224,8 @@ impl Holds {
         let known = tokio::time::timeout(TAIL_PATIENCE, known).await;
         drop(known.map_err(late)?.map_err(HoldError::new)?);
         let system = self.router.system();
-        let system = system.ok_or_else(|| HoldError::new("the system group is not running on this node"))?;
+        let system =
+            system.ok_or_else(|| HoldError::new("the system group is not running on this node"))?;
         let host = system.group.host();
         let flushed = host.with(|machine| {
             let store = machine.store();
@@ -282,7 +288,9 @@ fn tail(
         let read = log.read(number, next, end, READ_BYTES);
         let read = read.map_err(HoldError::new)?;
         if read.first().map(|(index, _)| *index) != Some(next) {
-            return Err(HoldError::new("the log was compacted while the backup was starting"));
+            return Err(HoldError::new(
+                "the log was compacted while the backup was starting",
+            ));
         }
         for (index, bytes) in read {
             next = index + 1;
@@ -290,9 +298,9 @@ fn tail(
             let Payload::Normal(data) = entry.payload else {
                 continue;
             };
-            let whole = whole(payloads, data.0)?;
-            let is_last = makes(&whole, cut)?;
-            tail.push((next, whole));
+            let data = whole(payloads, data.0)?;
+            let is_last = makes(&data, cut)?;
+            tail.push((next, data));
             if is_last {
                 return Ok(tail);
             }
@@ -307,7 +315,8 @@ fn whole(payloads: &PayloadStore, data: Bytes) -> Result<Bytes, HoldError> {
         return Ok(data);
     };
     let payload = payloads.get(reference).map_err(HoldError::new)?;
-    let payload = payload.ok_or_else(|| HoldError::new("a payload that the log refers to is missing"))?;
+    let payload =
+        payload.ok_or_else(|| HoldError::new("a payload that the log refers to is missing"))?;
     Ok(Bytes::from([stamp, &payload].concat()))
 }
 
@@ -331,7 +340,10 @@ mod tests {
         let commands = vec![7; 10_000];
         let reference = Reference::of(&commands);
         let entry = reference.entry(b"stamp");
-        assert!(whole(&store, entry.clone()).is_err(), "the payload is not stored yet");
+        assert!(
+            whole(&store, entry.clone()).is_err(),
+            "the payload is not stored yet"
+        );
         store.put(reference, &commands).unwrap();
         let found = whole(&store, entry).unwrap();
         assert_eq!(found, [b"stamp".as_slice(), &commands].concat());

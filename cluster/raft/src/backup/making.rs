@@ -12,12 +12,14 @@ use cluster::store::GroupId;
 use cluster::{Command, Outcome, SystemState};
 use futures::future::{BoxFuture, join_all, try_join_all};
 use tokio::time::Instant;
+use tracing::Instrument;
 use transport::ShardId;
 
 use super::format::{Head, Record, beginning, frame};
 use super::hold::{HoldError, Holds};
 use super::unfinished::Beginning;
 use crate::errors::ProposeError;
+use crate::operation::{Operation, OperationKind};
 use crate::ports::Clock;
 use crate::routing::Router;
 use crate::rpc::{self, Request, Response};
@@ -46,6 +48,8 @@ pub struct Backup {
     /// The length and hash of the bytes returned so far.
     given: Beginning,
     stage: Stage,
+    /// The span of this download, until it has ended or failed.
+    operation: Option<Operation>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -72,6 +76,29 @@ impl Backups {
     /// # Errors
     /// Fails if a shard has no leader or all attempts fail.
     pub(crate) async fn begin(&self, program: &str) -> Result<Backup, HoldError> {
+        let operation = self.start_operation();
+        match self
+            .start_with_retries(program)
+            .instrument(operation.span())
+            .await
+        {
+            Ok(mut backup) => {
+                backup.operation = Some(operation);
+                Ok(backup)
+            }
+            Err(error) => {
+                operation.fail(&error);
+                Err(error)
+            }
+        }
+    }
+
+    fn start_operation(&self) -> Operation {
+        Operation::start(OperationKind::BackupWrite)
+            .with_nodes(Some(self.router.endpoint.local), None)
+    }
+
+    async fn start_with_retries(&self, program: &str) -> Result<Backup, HoldError> {
         let mut result = Err(HoldError::new("the backup was not attempted"));
         for attempt in 0..ATTEMPTS {
             if attempt > 0 {
@@ -107,6 +134,7 @@ impl Backups {
             kept: Instant::now(),
             given: one.begun[number].clone(),
             stage: Stage::Groups,
+            operation: Some(self.start_operation()),
         })
     }
 
@@ -156,6 +184,7 @@ impl Backups {
                 hasher: blake3::Hasher::new(),
             },
             stage: Stage::Failed,
+            operation: None,
         };
         let shards = state.shards.keys();
         let held = try_join_all(shards.map(|shard| self.hold(number, *shard))).await?;
@@ -229,7 +258,9 @@ impl Backups {
         match outcomes.map_err(HoldError::new)?.as_slice() {
             [Outcome::Cut(_)] => Ok(()),
             [Outcome::Refused(refusal)] => Err(HoldError::new(&refusal.message)),
-            other => Err(HoldError::new(format!("unexpected outcome from shard {shard}: {other:?}"))),
+            other => Err(HoldError::new(format!(
+                "unexpected outcome from shard {shard}: {other:?}"
+            ))),
         }
     }
 
@@ -242,7 +273,9 @@ impl Backups {
         match asked.map_err(HoldError::new)? {
             Response::Held(bytes) => Ok(bytes),
             Response::Failed(ProposeError::Unavailable { reason }) => Err(HoldError::new(reason)),
-            other => Err(HoldError::new(format!("unexpected response from node {node:016x}: {other:?}"))),
+            other => Err(HoldError::new(format!(
+                "unexpected response from node {node:016x}: {other:?}"
+            ))),
         }
     }
 
@@ -273,7 +306,20 @@ impl Backup {
     /// # Errors
     /// Fails if a node that holds a section is unreachable.
     pub fn read(&mut self) -> BoxFuture<'_, Result<Option<Bytes>, HoldError>> {
-        Box::pin(self.read_next())
+        Box::pin(async move {
+            let Some(mut operation) = self.operation.take() else {
+                return self.read_next().await;
+            };
+            let read = self.read_next().instrument(operation.span()).await;
+            if let Ok(Some(bytes)) = &read {
+                operation.add_bytes(bytes.len() as u64);
+            }
+            match read.is_err() || self.stage == Stage::Done {
+                true => operation.finish(&read),
+                false => self.operation = Some(operation),
+            }
+            read
+        })
     }
 
     async fn read_next(&mut self) -> Result<Option<Bytes>, HoldError> {

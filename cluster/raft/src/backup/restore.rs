@@ -14,12 +14,14 @@ use cluster::system::{Member, MemberState, SystemError};
 use cluster::{Entry, EntryStamp, Outcome, Shard, ShardError, ShardIdentity, System};
 use openraft_rt_tokio::TokioRuntime;
 use tokio::sync::oneshot;
+use tracing::Instrument;
 use transport::{ClusterId, Incarnation, NodeId as MemberId, ShardId};
 
 use super::format::{FormatError, Head, Reader, Record};
 use crate::errors::MachineError;
 use crate::limits::LogLimits;
 use crate::log::{self, GroupLog, Log, LogConfig, LogError, encode_log_id};
+use crate::operation::{Operation, OperationKind};
 use crate::ports::disk::Disk;
 use crate::ports::{Clock, Entropy};
 use crate::records::identity::{Identity, IdentityError, IdentityFile};
@@ -112,6 +114,24 @@ pub async fn restore<R: Read>(
     from: R,
     new: NewCluster,
     ports: RestorePorts,
+    mut progress: impl FnMut(u64),
+) -> Result<Restored, RestoreError> {
+    let mut operation = Operation::start(OperationKind::BackupRestore);
+    let mut bytes = 0;
+    let restoring = restore_groups(from, new, ports, |offset| {
+        bytes = offset;
+        progress(offset);
+    });
+    let restored = restoring.instrument(operation.span()).await;
+    operation.add_bytes(bytes);
+    operation.finish(&restored);
+    restored
+}
+
+async fn restore_groups<R: Read>(
+    from: R,
+    new: NewCluster,
+    ports: RestorePorts,
     progress: impl FnMut(u64),
 ) -> Result<Restored, RestoreError> {
     let mut identity = Identity::fresh(&*ports.entropy);
@@ -186,7 +206,9 @@ impl Making<'_> {
             return Err(content("the system group has log entries"));
         }
         if system.state().shards.len() != self.head.shard_count as usize {
-            return Err(content("the shard count in the header differs from the shard map"));
+            return Err(content(
+                "the shard count in the header differs from the shard map",
+            ));
         }
         system.restore(&cluster::system::Restored {
             cluster: self.cluster,
@@ -238,7 +260,8 @@ impl Making<'_> {
         core.adopt(self.cluster);
         self.complete(&mut core, unit + 1, system)?;
         let assignment = system.state().shards.get(&shard);
-        let assignment = assignment.ok_or_else(|| content("a shard is missing from the shard map"))?;
+        let assignment =
+            assignment.ok_or_else(|| content("a shard is missing from the shard map"))?;
         self.close(group, core.store_mut(), unit + 1).await?;
         Ok(self.lives.note(group, assignment.incarnation)?)
     }

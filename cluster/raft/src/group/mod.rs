@@ -431,8 +431,12 @@ impl Group {
         });
         match flushed.await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::warn!(group = %self.id(), %error, "failed to flush the state store"),
-            Err(error) => tracing::warn!(group = %self.id(), %error, "failed to flush the state store"),
+            Ok(Err(error)) => {
+                tracing::warn!(group = %self.id(), %error, "failed to flush the state store")
+            }
+            Err(error) => {
+                tracing::warn!(group = %self.id(), %error, "failed to flush the state store")
+            }
         }
     }
 

@@ -82,7 +82,10 @@ impl LocalShard {
         match reached {
             Ok(Ok(_)) => Ok(()),
             _ => Err(ProposeError::Unknown {
-                reason: format!("shard {} has not yet applied {units} entries on this node", self.id),
+                reason: format!(
+                    "shard {} has not yet applied {units} entries on this node",
+                    self.id
+                ),
             }),
         }
     }

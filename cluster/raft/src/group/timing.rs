@@ -127,9 +127,7 @@ impl Timing {
             self.read_lease <= lease,
             "the read lease must not exceed the leader lease"
         );
-        config
-            .validate()
-            .expect("the raft timeouts are consistent")
+        config.validate().expect("the raft timeouts are consistent")
     }
 }
 

@@ -43,7 +43,9 @@ pub(crate) async fn run(parts: Arc<DriverParts>) {
                 }
             }
             Ok(_) => {}
-            Err(error) => tracing::debug!(shard = %parts.shard, %error, "failed to measure the history size"),
+            Err(error) => {
+                tracing::debug!(shard = %parts.shard, %error, "failed to measure the history size")
+            }
         }
     }
 }

@@ -19,7 +19,9 @@ const VERSION: u8 = 1;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EncodingError {
     /// The format version is unsupported.
-    #[error("E-log-encoding: {what} has format version {found}, but this build reads version {VERSION}")]
+    #[error(
+        "E-log-encoding: {what} has format version {found}, but this build reads version {VERSION}"
+    )]
     Version {
         /// The kind of value being decoded.
         what: &'static str,

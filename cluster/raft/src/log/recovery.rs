@@ -117,7 +117,10 @@ fn open_segment(disk: &dyn Disk, name: &str, node: u64) -> Result<Found, LogErro
         });
     }
     if length < u64::from(header.segment_bytes) {
-        let reason = format!("the file is truncated; expected {} bytes", header.segment_bytes);
+        let reason = format!(
+            "the file is truncated; expected {} bytes",
+            header.segment_bytes
+        );
         return Err(LogError::corrupt(name, length as usize, reason));
     }
     let head = parse(&start, HEADER_BYTES, header.seed())

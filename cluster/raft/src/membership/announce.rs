@@ -26,8 +26,13 @@ pub(crate) async fn run(router: Arc<Router>, info: NodeInfo, semantics: Semantic
                 tracing::info!("member record updated");
                 return;
             }
-            Ok(refused) => tracing::warn!(?refused, "the update of this node's member record was rejected"),
-            Err(error) => tracing::debug!(%error, "failed to update this node's member record; retrying"),
+            Ok(refused) => tracing::warn!(
+                ?refused,
+                "the update of this node's member record was rejected"
+            ),
+            Err(error) => {
+                tracing::debug!(%error, "failed to update this node's member record; retrying")
+            }
         }
         tokio::time::sleep(AGAIN).await;
     }

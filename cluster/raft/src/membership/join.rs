@@ -44,7 +44,10 @@ pub(crate) async fn refuse_twin(endpoint: &Endpoint) -> Result<(), BootstrapErro
                 return Err(BootstrapError::Twice { node, other });
             }
             Err(ProposeError::Unavailable { .. }) => return Ok(()),
-            other => tracing::debug!(?other, "could not determine whether this node is already running"),
+            other => tracing::debug!(
+                ?other,
+                "could not determine whether this node is already running"
+            ),
         }
     }
     Ok(())
@@ -217,7 +220,9 @@ impl Joining<'_> {
         let local = transport::NodeId(self.router.endpoint.local);
         let own = self.keeper.cluster();
         if let Some(Ok(Some(other))) = own.map(|own| rivals::awaited(self.router, own, false)) {
-            let what = format!("waiting for the empty cluster {other}, which has the same name, to dissolve");
+            let what = format!(
+                "waiting for the empty cluster {other}, which has the same name, to dissolve"
+            );
             return self.progress.wait_for(what);
         }
         let what = match (self.entrance, self.router.system()) {
@@ -283,7 +288,8 @@ fn missing_voters(router: &Router, group: &Group, state: &SystemState) -> String
         voters.iter().partition(|node| router.is_heard(**node));
     let needed = voters.len() / 2 + 1;
     if heard.len() >= needed {
-        return "the system group is electing a leader, or this node is catching up with it".to_owned();
+        return "the system group is electing a leader, or this node is catching up with it"
+            .to_owned();
     }
     let name = |node: &u64| {
         let member = state.members.get(&transport::NodeId(*node));

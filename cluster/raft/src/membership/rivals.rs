@@ -1,7 +1,7 @@
 //! Decides between two clusters that have the same name on one bus.
 //!
 //! An empty node that starts while all members are down cannot know that its cluster exists, and founds another. When
-//! the members return, the empty cluster dissolves and its nodes join theirs. Guarantees: a cluster into which a
+//! the members return, the empty cluster dissolves and its nodes join theirs. A cluster into which a
 //! program was ever deployed never dissolves; a node that starts beside such a cluster is refused.
 
 use std::sync::Arc;

@@ -91,9 +91,9 @@ async fn connect(
     let (disk, reserve) = (Arc::clone(&ports.payload_disk), timing.spool_free_bytes_min);
     let limits = config.payload_limits.clone();
     let payloads = blocking::run(move || PayloadStore::open(disk, reserve, limits)).await;
-    let payloads = payloads
-        .and_then(|opened| opened)
-        .map_err(|error| StartError::System(format!("cannot open the payload directory: {error}")))?;
+    let payloads = payloads.and_then(|opened| opened).map_err(|error| {
+        StartError::System(format!("cannot open the payload directory: {error}"))
+    })?;
     let endpoint = Arc::new(Endpoint {
         local,
         subjects: Subjects::new(&config.cluster),

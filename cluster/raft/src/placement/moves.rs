@@ -11,21 +11,25 @@ use cluster::placement::Move;
 use cluster::system::ShardAssignment;
 use cluster::{SystemCommand, SystemState};
 use tokio::time::Instant;
+use tracing::{Instrument, Span};
 use transport::ShardId;
 
 use crate::errors::GroupError;
 use crate::group::Group;
 use crate::group::replica::LocalShard;
 use crate::leadership::transfer::{self, Clocks};
+use crate::operation::{Operation, OperationKind};
 use crate::routing::Router;
-use crate::types::{NodeId, NodeInfo, ReplicaId, info_of};
+use crate::types::{NodeId, NodeInfo, ReplicaId, group_of, info_of};
 
 /// Executes the moves that the system state lists for shards led by this node.
 pub(crate) async fn run(router: Arc<Router>) {
     let mut states = router.states.clone();
     let mut told = Told::default();
+    let mut spans = MoveSpans::default();
     loop {
         let state = Arc::clone(&states.borrow_and_update());
+        spans.end_stale(&router, &state);
         for (shard, assignment) in &state.shards {
             let Some(local) = router.local(*shard) else {
                 continue;
@@ -37,7 +41,10 @@ pub(crate) async fn run(router: Arc<Router>) {
             };
             match assignment.step {
                 Some(step) if local.group.leads() => {
-                    carry_out(&router, &local, (known, step), &mut told).await;
+                    let span = spans.span(router.endpoint.local, step);
+                    let executing = carry_out(&router, &local, (known, step), &mut told);
+                    let result = executing.instrument(span).await;
+                    spans.record(step, &result);
                 }
                 None if assignment.created && local.group.leads() => {
                     clean_up(&router, &local.group, known).await;
@@ -58,6 +65,70 @@ const LATER: Duration = Duration::from_secs(2);
 
 /// The timeout of one leadership transfer.
 const TRANSFER_PATIENCE: Duration = Duration::from_millis(1_500);
+
+/// The move that this node is executing for each shard, with its span until the move has succeeded. One span covers all
+/// attempts of a move.
+#[derive(Default)]
+struct MoveSpans(BTreeMap<ShardId, (Move, Option<Operation>)>);
+
+impl MoveSpans {
+    /// Returns the span of `step`, starting it on the first attempt.
+    fn span(&mut self, local: NodeId, step: Move) -> Span {
+        let (name, from, to) = match step {
+            Move::AddReplica { node, .. } => ("add_replica", local, Some(node.0)),
+            Move::RemoveReplica { node, .. } => ("remove_replica", node.0, None),
+            // The previous leader has recorded the transfer to this node.
+            Move::TransferLead { to, .. } if to.0 == local => return Span::none(),
+            Move::TransferLead { to, .. } => ("transfer_leadership", local, Some(to.0)),
+        };
+        let (_, operation) = self.0.entry(step.shard()).or_insert_with(|| {
+            let operation = Operation::start(OperationKind::ShardMove)
+                .with_group(group_of(step.shard()))
+                .with_move_kind(name)
+                .with_nodes(Some(from), to);
+            (step, Some(operation))
+        });
+        operation.as_ref().map_or_else(Span::none, Operation::span)
+    }
+
+    /// Ends the span of `step` if `result` has ended the move.
+    fn record(&mut self, step: Move, result: &Result<bool, GroupError>) {
+        let operation = match result {
+            // Keep the entry: the local shard map may list the move a little longer.
+            Ok(true) => self
+                .0
+                .get_mut(&step.shard())
+                .and_then(|(_, operation)| operation.take()),
+            Err(_) if matches!(step, Move::TransferLead { .. }) => self
+                .0
+                .remove(&step.shard())
+                .and_then(|(_, operation)| operation),
+            Ok(false) | Err(_) => None,
+        };
+        if let Some(operation) = operation {
+            operation.finish(result);
+        }
+    }
+
+    /// Ends the spans of moves that the controller has abandoned, or that the shard's next leader continues.
+    fn end_stale(&mut self, router: &Router, state: &SystemState) {
+        self.0.retain(|shard, (step, operation)| {
+            let is_leader = router
+                .local(*shard)
+                .is_some_and(|local| local.group.leads());
+            let is_listed = state.shards.get(shard).and_then(|one| one.step) == Some(*step);
+            if is_leader && is_listed {
+                return true;
+            }
+            match operation.take() {
+                Some(operation) if is_leader => operation.fail(&"the move was abandoned"),
+                Some(operation) => operation.succeed(),
+                None => {}
+            }
+            false
+        });
+    }
+}
 
 /// The last logged transfer failure of each shard. The controller retries a transfer repeatedly, and each cause is
 /// logged only once.
@@ -134,12 +205,13 @@ async fn is_wanted(router: &Router, known: Known<'_>) -> bool {
         && now.replicas() == known.replicas()
 }
 
+/// Makes one attempt at a move. Returns whether the move is complete.
 async fn carry_out(
     router: &Router,
     local: &LocalShard,
     (known, step): (Known<'_>, Move),
     told: &mut Told,
-) {
+) -> Result<bool, GroupError> {
     let group = &local.group;
     let done = match step {
         Move::AddReplica { node, .. } => {
@@ -149,7 +221,7 @@ async fn carry_out(
         Move::RemoveReplica { node, .. } => remove(router, group, known, node.0).await,
         Move::TransferLead { to, .. } => transfer(router, group, to.0).await,
     };
-    match done {
+    match &done {
         Ok(true) => {
             tracing::info!(move_ = %step, "moved");
             told.forget(step);
@@ -166,6 +238,7 @@ async fn carry_out(
         }
         Err(error) => tracing::debug!(move_ = %step, %error, "shard move failed; will retry"),
     }
+    done
 }
 
 /// Adds `replica` as a learner and promotes it once it has caught up. Returns whether it is a voter.

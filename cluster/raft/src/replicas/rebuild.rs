@@ -1,6 +1,6 @@
 //! Replaces a replica whose state is damaged with a copy from its leader.
 //!
-//! Guarantees: a replica discards its data only while another node leads the group and reports no damage. The last
+//! A replica discards its data only while another node leads the group and reports no damage. The last
 //! usable copy therefore stays in service, and only the reads that touch its damaged part fail. `replication::repairs`
 //! keeps raft safe while the replica catches up.
 

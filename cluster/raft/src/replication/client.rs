@@ -159,7 +159,9 @@ impl Appender {
         if self.purpose == Purpose::Heartbeat {
             self.network.release(self.group, self.peer, vote);
         }
-        RPCError::Unreachable(Unreachable::from_string("the leader has lost contact with its quorum"))
+        RPCError::Unreachable(Unreachable::from_string(
+            "the leader has lost contact with its quorum",
+        ))
     }
 
     fn read(
@@ -396,7 +398,9 @@ impl RaftNetworkV2<Config> for Client {
         match self.control(request, option.soft_ttl()).await? {
             Response::Transfer(Ok(())) => Ok(Ok(())),
             Response::Transfer(Err(reason)) => Err(network_error(&reason)),
-            _ => Err(network_error("unexpected response to a leadership transfer")),
+            _ => Err(network_error(
+                "unexpected response to a leadership transfer",
+            )),
         }
     }
 }

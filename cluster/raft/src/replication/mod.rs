@@ -248,7 +248,8 @@ impl Network {
             Taken::Whole(bytes) => {
                 let requests = encoding::decode::<Vec<(ReplicaAddress, Request)>>(&bytes);
                 let mut requests = requests.map_err(|error| Response::Failed(error.to_string()))?;
-                let none = || Response::Failed("a reassembled message contains no request".to_owned());
+                let none =
+                    || Response::Failed("a reassembled message contains no request".to_owned());
                 requests.pop().ok_or_else(none)
             }
         }

@@ -3,7 +3,7 @@
 //! Raft relies on a replica never forgetting an entry. A replica that has forgotten some, because its disk was restored
 //! from a snapshot or because its damaged state was discarded, therefore records where its log used to end. Until the
 //! leader has sent the log again up to that point, the replica does not stand for election, does not serve reads, and
-//! votes as if it still had those entries. Guarantees: this record survives a crash.
+//! votes as if it still had those entries. The record survives a crash.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -13,9 +13,11 @@ use std::time::Duration;
 use cluster::store::{GroupId, StoreError, StoreProvider};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
+use tracing::Span;
 
 use super::messages::ReplicaAddress;
 use crate::errors::group_name;
+use crate::operation::{Operation, OperationKind};
 use crate::ports::disk::Disk;
 use crate::records::file;
 use crate::rpc::encoding::{self, WireLogId, WireVote};
@@ -62,6 +64,8 @@ pub struct RepairStatistics {
 #[derive(Default)]
 struct State {
     running: BTreeMap<GroupId, Repair>,
+    /// The span of each running repair.
+    operations: BTreeMap<GroupId, Operation>,
     /// When the last repair of each group ended, and its cause.
     finished: BTreeMap<GroupId, (Instant, String)>,
     /// Groups whose state is older than the start of their log.
@@ -93,8 +97,13 @@ impl Repairs {
             Err(error) => return Err(error),
         };
         let own = repairs.into_iter().filter(|_| node == local);
+        let running: BTreeMap<_, _> = own.map(|one| (one.replica.group(), one)).collect();
+        let resumed = running
+            .keys()
+            .map(|group| (*group, start_operation(*group, local)));
         let state = State {
-            running: own.map(|one| (one.replica.group(), one)).collect(),
+            operations: resumed.collect(),
+            running,
             ..State::default()
         };
         Ok(Self {
@@ -119,6 +128,10 @@ impl Repairs {
         let bytes = [&record[..], &crc32fast::hash(&record).to_le_bytes()].concat();
         file::write(&*self.disk, FILE, &bytes)?;
         self.disk.sync_directory()?;
+        if running.contains_key(&group) {
+            let start = || start_operation(group, self.local);
+            state.operations.entry(group).or_insert_with(start);
+        }
         state.running = running;
         Ok(())
     }
@@ -165,6 +178,7 @@ impl Repairs {
         };
         self.save(&mut state, group, Some(repair))?;
         state.reversions += 1;
+        let _entered = state.span(group).entered();
         tracing::error!(
             code = LOG_REVERTED,
             group = group_name(group),
@@ -187,17 +201,18 @@ impl Repairs {
             // The log may be gone already, and the vote with it.
             return Ok(());
         }
-        tracing::warn!(group = group_name(group), %cause, "rebuilding a damaged replica from the leader");
         let repair = Repair {
             replica,
             through: last.max(known.and_then(Repair::through)).map(Into::into),
             discard: Some(Discard {
                 vote: vote.map(Into::into),
             }),
-            cause,
+            cause: cause.clone(),
         };
         self.save(&mut state, group, Some(repair))?;
         state.rebuilds += 1;
+        let _entered = state.span(group).entered();
+        tracing::warn!(group = group_name(group), %cause, "rebuilding a damaged replica from the leader");
         Ok(())
     }
 
@@ -230,11 +245,15 @@ impl Repairs {
         let Some(repair) = state.of(replica).filter(is_complete).cloned() else {
             return false;
         };
+        let _entered = state.span(group).entered();
         if let Err(error) = self.save(&mut state, group, None) {
             tracing::error!(group = group_name(group), %error, "cannot record the end of a repair");
             return false;
         }
         tracing::info!(group = group_name(group), "replica rebuilt");
+        if let Some(operation) = state.operations.remove(&group) {
+            operation.succeed();
+        }
         state.finished.insert(group, (Instant::now(), repair.cause));
         true
     }
@@ -245,9 +264,14 @@ impl Repairs {
         state.stale.remove(&group);
         state.open_errors.remove(&group);
         let known = state.running.get(&group);
-        if known.is_some_and(|known| Some(known.replica) != kept)
-            && let Err(error) = self.save(&mut state, group, None)
-        {
+        if known.is_none_or(|known| Some(known.replica) == kept) {
+            return;
+        }
+        let _entered = state.span(group).entered();
+        if let Some(operation) = state.operations.remove(&group) {
+            operation.fail(&"the replica was removed or replaced before it caught up");
+        }
+        if let Err(error) = self.save(&mut state, group, None) {
             tracing::error!(group = group_name(group), %error, "cannot record the end of a repair");
         }
     }
@@ -316,7 +340,20 @@ impl Repairs {
     }
 }
 
+fn start_operation(group: GroupId, local: NodeId) -> Operation {
+    Operation::start(OperationKind::ReplicaRebuild)
+        .with_group(group)
+        .with_nodes(None, Some(local))
+}
+
 impl State {
+    /// Returns the span of a group's running repair.
+    fn span(&self, group: GroupId) -> Span {
+        self.operations
+            .get(&group)
+            .map_or_else(Span::none, Operation::span)
+    }
+
     fn of(&self, replica: ReplicaAddress) -> Option<&Repair> {
         let repair = self.running.get(&replica.group());
         repair.filter(|repair| repair.replica == replica)

@@ -201,7 +201,9 @@ async fn take_entries(
 ) -> Response {
     let named = request.entries.iter().filter_map(Reference::of_entry);
     let Some(_claims) = network.payloads.store.claim(named) else {
-        return Response::Failed("E-payload-missing: an entry arrived without its payload".to_owned());
+        return Response::Failed(
+            "E-payload-missing: an entry arrived without its payload".to_owned(),
+        );
     };
     let (previous, committed) = (request.prev_log_id, request.leader_commit);
     let last = request.entries.last().map(|entry| entry.log_id);

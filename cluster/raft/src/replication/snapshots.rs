@@ -12,11 +12,13 @@ use openraft::errors::RPCError;
 use openraft::network::RPCTypes;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::Instant;
+use tracing::Instrument;
 use transport::RaftChannel;
 
 use super::failures::{call_error, network_error, refused};
 use super::messages::{ReplicaAddress, Request, Response, WireChunk};
 use super::{CallError, Network};
+use crate::operation::{Operation, OperationKind};
 use crate::ports::blocking;
 use crate::state_machine::host::{Raft, Snapshot, SnapshotData, SnapshotMeta};
 use crate::state_machine::spool::Spool;
@@ -81,10 +83,10 @@ impl Outgoing {
             self.waited.fetch_add(1, Ordering::Relaxed);
         }
         let waiting = Counted::new(&self.waiting);
-        let place = self.places.acquire().await;
+        let permit = self.places.acquire().await;
         drop(waiting);
-        let place = place.expect("the semaphore is never closed");
-        (Counted::new(&self.under_way), place)
+        let permit = permit.expect("the semaphore is never closed");
+        (Counted::new(&self.under_way), permit)
     }
 
     /// Waits until the rate limit allows `bytes` more.
@@ -134,6 +136,24 @@ pub(super) async fn send(
     vote: Vote,
     snapshot: Snapshot,
 ) -> Result<Vote, RPCError<Config>> {
+    let mut operation = Operation::start(OperationKind::SnapshotSend)
+        .with_group(group.group())
+        .with_nodes(Some(network.endpoint.local), Some(target));
+    let span = operation.span();
+    let sending = send_chunks(network, group, target, vote, snapshot, &mut operation);
+    let sent = sending.instrument(span).await;
+    operation.finish(&sent);
+    sent
+}
+
+async fn send_chunks(
+    network: &Network,
+    group: ReplicaAddress,
+    target: NodeId,
+    vote: Vote,
+    snapshot: Snapshot,
+    operation: &mut Operation,
+) -> Result<Vote, RPCError<Config>> {
     let Snapshot { meta, snapshot } = snapshot;
     let SnapshotData::View(view) = snapshot else {
         return Err(network_error("a received snapshot cannot be forwarded"));
@@ -156,6 +176,7 @@ pub(super) async fn send(
             is_last,
         };
         let answer = send_chunk(network, group, target, chunk).await?;
+        operation.add_bytes(chunk_bytes);
         if is_last {
             return Ok(answer);
         }
@@ -234,14 +255,24 @@ pub(super) async fn receive(
         Ok(membership) => membership,
         Err(error) => return failed(&error),
     };
+    let vote = Vote::from(vote);
+    let mut operation = Operation::start(OperationKind::SnapshotInstall)
+        .with_group(group.group())
+        .with_nodes(
+            Some(vote.leader_id.node_id.node()),
+            Some(network.endpoint.local),
+        );
+    operation.add_bytes(incoming.bytes);
     let snapshot = Snapshot {
         meta: SnapshotMeta {
             last_log_id: last.map(Into::into),
             last_membership,
         },
-        snapshot: SnapshotData::Received(incoming.spool),
+        snapshot: SnapshotData::Received(incoming.spool, operation.span()),
     };
-    match raft.install_full_snapshot(vote.into(), snapshot).await {
+    let installed = raft.install_full_snapshot(vote, snapshot).await;
+    operation.finish(&installed);
+    match installed {
         Ok(response) => Response::Chunk(response.vote.into()),
         Err(error) => failed(&error),
     }

@@ -216,7 +216,9 @@ impl Receiver {
                     Ok(request) => Arc::clone(&self.requests).answer(request).await,
                     Err(error) => unavailable(error.to_string()),
                 },
-                Taken::Lost => unavailable("the node cannot buffer a large request right now".to_owned()),
+                Taken::Lost => {
+                    unavailable("the node cannot buffer a large request right now".to_owned())
+                }
             },
             Ok(Request::Rest { transfer, offset }) => {
                 match self.pieces.fetch(self.local, transfer, offset) {
@@ -294,7 +296,11 @@ async fn ask_in_pieces(
         match call(endpoint, node, payload, deadline).await {
             Ok(Response::Part) => {}
             Ok(Response::Failed(error)) => return Err(error),
-            Ok(other) => return Err(undone(format!("unexpected response from node {node:016x}: {other:?}"))),
+            Ok(other) => {
+                return Err(undone(format!(
+                    "unexpected response from node {node:016x}: {other:?}"
+                )));
+            }
             Err(error) => return Err(undone(error.to_string())),
         }
     }

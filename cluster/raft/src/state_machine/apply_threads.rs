@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 
+use cluster::store::GroupId;
 use tokio::sync::oneshot;
 
 use crate::log::{Log, LogConfig, LogError, LogThreads};
@@ -88,6 +89,11 @@ impl Lane {
     #[must_use]
     pub fn new(threads: Arc<dyn ApplyThreads>, number: u32) -> Self {
         Self { threads, number }
+    }
+
+    /// Returns the group that the lane serves. A group uses the lane with its own number.
+    pub(super) fn group(&self) -> GroupId {
+        GroupId(self.number)
     }
 
     /// Runs `work` on the lane and returns its result.

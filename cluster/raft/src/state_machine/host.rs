@@ -16,6 +16,7 @@ use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
 use openraft::{OptionalSend, RaftSnapshotBuilder};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
+use tracing::{Instrument, Span};
 
 use super::apply_threads::Lane;
 use super::machine::{Machine, RAFT_KEY_PREFIX};
@@ -23,6 +24,7 @@ use super::memory::Memory;
 use super::news::NewsBoard;
 use super::spool::Spool;
 use crate::errors::MachineError;
+use crate::operation::{Operation, OperationKind};
 use crate::payloads::Payloads;
 use crate::ports::blocking;
 use crate::rpc::encoding::{self, WireLogId, WireStoredMembership};
@@ -48,8 +50,8 @@ const UNIT_ENTRIES: usize = 64;
 pub enum SnapshotData {
     /// A view of the local store, to be sent.
     View(Arc<dyn StoreView>),
-    /// A received snapshot in ascending key order, to be installed.
-    Received(Spool),
+    /// A received snapshot in ascending key order, and the span of its installation.
+    Received(Spool, Span),
 }
 
 /// The adapter's own record in the store.
@@ -136,7 +138,8 @@ impl Host {
             return Ok(named);
         };
         let payloads = self.payloads.get();
-        let payloads = payloads.ok_or_else(|| io::Error::other("the group has no payload store"))?;
+        let payloads =
+            payloads.ok_or_else(|| io::Error::other("the group has no payload store"))?;
         let nodes = {
             let applied = self.applied();
             let nodes = applied.membership.membership().nodes();
@@ -145,8 +148,8 @@ impl Host {
         let payload = payloads.obtain(&nodes, reference).await;
         let payload =
             payload.map_err(|reason| stopped("obtain a payload", &MachineError::Broken(reason)))?;
-        let whole = [stamp, &payload].concat();
-        Ok(Payload::Normal(EntryData(Bytes::from(whole))))
+        let data = [stamp, &payload].concat();
+        Ok(Payload::Normal(EntryData(Bytes::from(data))))
     }
 
     /// Runs `work` with the machine on its thread, after all earlier jobs.
@@ -428,13 +431,16 @@ impl RaftStateMachine<Config> for StateMachine {
         meta: &SnapshotMeta,
         snapshot: SnapshotData,
     ) -> io::Result<()> {
-        let SnapshotData::Received(received) = snapshot else {
-            return Err(io::Error::other("only a received snapshot can be installed"));
+        let SnapshotData::Received(received, span) = snapshot else {
+            return Err(io::Error::other(
+                "only a received snapshot can be installed",
+            ));
         };
         let meta = meta.clone();
         self.run("install a snapshot", move |host| {
             host.install(&meta, &received)
         })
+        .instrument(span)
         .await
     }
 
@@ -447,10 +453,13 @@ impl RaftSnapshotBuilder<Config> for StateMachine {
     type SnapshotData = SnapshotData;
 
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
-        match self.snapshot().await? {
-            Some(snapshot) => Ok(snapshot),
-            None => Err(io::Error::other("nothing has been applied yet")),
-        }
+        let operation =
+            Operation::start(OperationKind::SnapshotBuild).with_group(self.0.lane.group());
+        let built = self.snapshot().instrument(operation.span()).await;
+        let empty = || io::Error::other("nothing has been applied yet");
+        let built = built.and_then(|snapshot| snapshot.ok_or_else(empty));
+        operation.finish(&built);
+        built
     }
 }
 

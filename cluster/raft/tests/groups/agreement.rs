@@ -12,8 +12,8 @@ use cluster::engine::Run;
 use cluster::engine::model::{Do, ModelRun};
 use cluster::store::StoreProvider;
 use cluster::{query, shard_of};
-use cluster_raft::bootstrap::Discovery;
-use cluster_raft::proposer::ProposeError;
+use cluster_raft::errors::ProposeError;
+use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::types::group_of;
 use cluster_raft::{Config, Groups};
 use transport::{Address, ShardId};
@@ -195,7 +195,11 @@ fn wrong_state_is_kept(machine: &Machine, group: cluster::store::GroupId) {
     let counts = (0..3).map(|key| address("Counter", key));
     let in_group = counts.filter(|of| group_of(shard_of(of, SHARDS)) == group.home());
     let wrong = in_group.filter(|of| count(&*kept, of) >= 1_000_000);
-    assert_eq!(wrong.count(), 1, "the evidence contains the corrupted state");
+    assert_eq!(
+        wrong.count(),
+        1,
+        "the evidence contains the corrupted state"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -303,7 +307,10 @@ async fn three_different_states_stop_the_shard_and_nothing_else() {
         .unwrap_err();
     assert!(matches!(refused, ProposeError::Halted { .. }), "{refused}");
     assert!(refused.to_string().starts_with("E-disagreement"));
-    assert!(began.elapsed() < PATIENCE / 2, "the client gets the error immediately");
+    assert!(
+        began.elapsed() < PATIENCE / 2,
+        "the client gets the error immediately"
+    );
     for node in &cluster.nodes {
         let read = node.read(shard, false).await;
         assert!(matches!(read, Err(ProposeError::Halted { .. })));

@@ -10,7 +10,7 @@ use cluster::{Body, Command, Outcome, query, shard_of};
 use cluster_raft::Groups;
 use cluster_raft::backup::format::Reader;
 use cluster_raft::backup::{Backup, NewCluster, Record, Restored, restore};
-use cluster_raft::bootstrap::Discovery;
+use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::types::NodeInfo;
 use transport::{Address, ShardId};
 use transport_memory::MemoryNetwork;
@@ -200,13 +200,21 @@ async fn a_cut_goes_with_parcels_and_with_acknowledgements() {
     tell(1).await.unwrap();
     acknowledged(1).await;
     cut(from, 7).await.unwrap();
-    assert_eq!(last_cut(&node, to).await, 0, "nothing was sent since the cut");
+    assert_eq!(
+        last_cut(&node, to).await,
+        0,
+        "nothing was sent since the cut"
+    );
     tell(2).await.unwrap();
     acknowledged(2).await;
     assert_eq!(last_cut(&node, to).await, 7, "a parcel brought it");
 
     cut(to, 9).await.unwrap();
-    assert_eq!(last_cut(&node, from).await, 7, "nothing was sent since the cut");
+    assert_eq!(
+        last_cut(&node, from).await,
+        7,
+        "nothing was sent since the cut"
+    );
     tell(3).await.unwrap();
     acknowledged(3).await;
     assert_eq!(
@@ -234,7 +242,10 @@ async fn a_backup_has_what_stands_beside_the_log() {
         assert!(matches!(done[..], [Outcome::Accepted(_)]), "{done:?}");
     };
     tell(1).await;
-    assert!(node.payload_statistics().count > 0, "there is no external payload");
+    assert!(
+        node.payload_statistics().count > 0,
+        "there is no external payload"
+    );
     // Some of these end up in the log tail of the backup.
     let more = async {
         for sequence in 2..30 {

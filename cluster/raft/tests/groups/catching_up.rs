@@ -9,7 +9,7 @@ use crate::common::workers::{address, count, deploy, send};
 use crate::common::{Machine, PATIENCE, agree, config, eventually, write};
 use cluster::engine::model::Do;
 use cluster::shard_of;
-use cluster_raft::bootstrap::Discovery;
+use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::{Config, Groups};
 use transport_memory::MemoryNetwork;
 

@@ -8,7 +8,7 @@ use crate::common::workers::{address, count, deploy, send};
 use crate::common::{Machine, PATIENCE, config, eventually};
 use cluster::engine::model::Do;
 use cluster::shard_of;
-use cluster_raft::bootstrap::Discovery;
+use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::ports::{Clock, SystemClock};
 use cluster_raft::{Config, Groups};
 use transport::ShardId;
@@ -136,9 +136,10 @@ async fn a_node_an_hour_ahead_fires_nothing_early_and_leads_nothing() {
     for (at, worker) in workers.iter().enumerate() {
         delay(&nodes[0], 100 + at as u64, worker, 600_000).await;
     }
-    eventually("the node transfers its leaderships and reports its clock", || async {
-        leads(&nodes[1]) == 0 && has_wrong_clock(&nodes[0], &nodes[1]).await
-    })
+    eventually(
+        "the node transfers its leaderships and reports its clock",
+        || async { leads(&nodes[1]) == 0 && has_wrong_clock(&nodes[0], &nodes[1]).await },
+    )
     .await;
     for (at, worker) in workers.iter().enumerate() {
         let other = beside(worker, at);

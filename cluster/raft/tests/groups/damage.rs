@@ -1,7 +1,7 @@
 //! Replicas that lose acknowledged entries, or whose state is damaged: they are reported and rebuilt.
 
 use cluster::SystemCommand;
-use cluster_raft::bootstrap::Discovery;
+use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::types::{SYSTEM, group_of};
 use cluster_raft::{Config, Groups};
 use transport::ShardId;

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use crate::common::links::Fate;
 use crate::common::{Machine, agree, config, eventually, start_with, write};
-use cluster_raft::bootstrap::Discovery;
-use cluster_raft::settings::Timing;
+use cluster_raft::group::timing::Timing;
+use cluster_raft::membership::discovery::Discovery;
 use transport::ShardId;
 use transport_memory::MemoryNetwork;
 

@@ -7,7 +7,7 @@ use crate::common::{Machine, PATIENCE, agree, config, eventually, start_all, wri
 use bytes::Bytes;
 use cluster::system::Semantics;
 use cluster::{SystemCommand, SystemOutcome};
-use cluster_raft::bootstrap::Discovery;
+use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::{Config, Groups, StartError};
 use tokio::time::timeout;
 use transport::{Bus, ClusterName, Headers, NodeId, Subjects};
@@ -105,7 +105,7 @@ async fn a_node_whose_copy_began_while_it_was_cut_off_ends() {
     let machines = machines(&network, 3);
     let nodes = start_all(&machines, SHARDS).await;
     write(&nodes[0], 0, 1).await;
-    // The copy lacks nothing that the original acknowledged, because the original is cut off first.
+    // Cut the original off first, so that the copy has everything that it acknowledged.
     network.cut(NodeId(2));
     let copy = machines[1].copy(9);
     let second = copy.start(config(2, Discovery::Expect(3), SHARDS));

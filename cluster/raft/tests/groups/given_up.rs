@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use crate::common::links::Fate;
 use crate::common::{Machine, PATIENCE, config, eventually, hashes, start_with};
-use cluster_raft::bootstrap::Discovery;
+use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::{Config, Groups};
 use transport::NodeId;
 use transport_memory::MemoryNetwork;

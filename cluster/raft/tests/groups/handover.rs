@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use crate::common::{Machine, config, eventually, start_with, write};
-use cluster_raft::bootstrap::Discovery;
+use cluster_raft::membership::discovery::Discovery;
 use transport::ShardId;
 use transport_memory::MemoryNetwork;
 
@@ -44,7 +44,10 @@ async fn a_leader_that_hands_over_answers_no_read_by_its_lease() {
     let looked = async {
         eventually("the other one leads", || async { later.leads(SHARD) }).await;
         write(later, 0, 2).await;
-        assert!(earlier.leads(SHARD), "the old leader has not learned of its successor");
+        assert!(
+            earlier.leads(SHARD),
+            "the old leader has not learned of its successor"
+        );
         assert_eq!(earlier.lease(SHARD).await, None, "its reads would be stale");
         network.block(&[]);
     };

@@ -1,7 +1,7 @@
 //! An empty node that starts during an outage never displaces the nodes that hold the data.
 
 use cluster_raft::Groups;
-use cluster_raft::bootstrap::Discovery;
+use cluster_raft::membership::discovery::Discovery;
 use transport::ClusterId;
 use transport_memory::MemoryNetwork;
 

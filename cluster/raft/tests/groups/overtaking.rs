@@ -43,6 +43,10 @@ async fn a_leader_goes_on_where_appends_overtake_each_other() {
     });
     join_all(clients).await;
     assert!(appends.load(Ordering::Relaxed) > 10 * HELD);
-    assert_eq!(nodes[0].leader_of(ShardId(0)), leader, "the leader is unchanged");
+    assert_eq!(
+        nodes[0].leader_of(ShardId(0)),
+        leader,
+        "the leader is unchanged"
+    );
     agree(&nodes.iter().collect::<Vec<_>>()).await;
 }

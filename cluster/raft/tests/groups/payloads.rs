@@ -5,8 +5,8 @@ use crate::common::{Machine, PATIENCE, agree, config, eventually, start_with, wr
 use cluster::engine::model::Do;
 use cluster::record::TurnInput;
 use cluster::{Body, Outcome, query};
-use cluster_raft::bootstrap::Discovery;
-use cluster_raft::disk::Disk;
+use cluster_raft::membership::discovery::Discovery;
+use cluster_raft::ports::disk::Disk;
 use cluster_raft::{Config, Groups};
 use transport::{Address, ShardId};
 use transport_memory::MemoryNetwork;

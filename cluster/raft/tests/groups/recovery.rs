@@ -11,7 +11,7 @@ use crate::common::{Machine, PATIENCE, agree, config, eventually, start_all};
 use cluster::outcome::Refusal;
 use cluster::{SystemCommand, SystemOutcome};
 use cluster_raft::Groups;
-use cluster_raft::bootstrap::Discovery;
+use cluster_raft::membership::discovery::Discovery;
 use transport::{Incarnation, NodeId, ShardId};
 use transport_memory::MemoryNetwork;
 

@@ -3,7 +3,7 @@
 use crate::common::{Machine, PATIENCE, config, eventually, start_all, write};
 use cluster::SystemCommand;
 use cluster_raft::Groups;
-use cluster_raft::bootstrap::Discovery;
+use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::routing::REMOVED;
 use transport::NodeId;
 use transport_memory::MemoryNetwork;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::common::{Machine, config, start_all, write};
 use cluster::store::GroupId;
-use cluster_raft::bootstrap::Discovery;
+use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::replication::messages::{ReplicaAddress, Request, Response, WireVoteRequest};
 use cluster_raft::rpc::encoding;
 use cluster_raft::types::{Config, LeaderId, LogId, ReplicaId, Vote};

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 use crate::common::links::{Fate, Rule};
 use crate::common::{Machine, agree, config, eventually, start_with, write};
 use cluster::system::SystemSettings;
-use cluster_raft::bootstrap::Discovery;
+use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::{Config, Groups};
 use transport::{NodeId, ShardId};
 use transport_memory::MemoryNetwork;

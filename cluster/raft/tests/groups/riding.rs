@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::common::{Machine, config, eventually, hashes, start_with, write};
 use cluster_raft::Groups;
-use cluster_raft::bootstrap::Discovery;
+use cluster_raft::membership::discovery::Discovery;
 use transport::ShardId;
 use transport_memory::MemoryNetwork;
 

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use crate::common::{Machine, PATIENCE, config, hashes, write};
-use cluster_raft::bootstrap::Discovery;
+use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::{Groups, StartError};
 use transport_memory::MemoryNetwork;
 

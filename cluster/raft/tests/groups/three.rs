@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use crate::common::{Machine, PATIENCE, agree, config, eventually, start_all, start_with, write};
-use cluster_raft::bootstrap::Discovery;
-use cluster_raft::disk::{Disk, Fill};
+use cluster_raft::membership::discovery::Discovery;
+use cluster_raft::ports::disk::{Disk, Fill};
 use cluster_raft::{Groups, StartError};
 use transport::ShardId;
 use transport_memory::MemoryNetwork;

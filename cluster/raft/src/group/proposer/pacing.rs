@@ -1,7 +1,7 @@
 //! Schedules background work so that clients do not wait for it. Apply cannot reorder entries, so this happens before
 //! they are proposed.
 //!
-//! Guarantees: a slice is sized from the measured apply time of the previous one; only a few slices of a node are in
+//! A slice is sized from the measured apply time of the previous one; only a few slices of a node are in
 //! flight at a time, and shards take turns; while clients are active, maintenance backs off. Measurements only
 //! influence what is proposed, never how an entry is applied.
 

@@ -36,7 +36,9 @@ pub(super) fn word(message: &BusMessage, now_ms: u64) -> Word {
         return body.map_or_else(unreadable, Word::Answer);
     };
     let Some(for_ms) = vm::duration_ms(working) else {
-        return unreadable(format!("invalid duration in `{WORKING}: {working}`; expected a value such as `30s`"));
+        return unreadable(format!(
+            "invalid duration in `{WORKING}: {working}`; expected a value such as `30s`"
+        ));
     };
     let note = payload.map(|payload| fitting(any_payload(payload).1));
     match note {
@@ -67,7 +69,10 @@ fn error(message: &BusMessage, now_ms: u64) -> Option<ServiceError> {
     if (200..300).contains(&status) {
         return None;
     }
-    let what = text.map_or_else(|| format!("the service returned status {status}"), str::to_owned);
+    let what = text.map_or_else(
+        || format!("the service returned status {status}"),
+        str::to_owned,
+    );
     let retry_after = message.headers.get(RETRY_AFTER);
     let details =
         (!message.payload.is_empty()).then(|| Data::object_from([any_payload(&message.payload)]));
@@ -162,7 +167,10 @@ mod tests {
             panic!("no error");
         };
         assert_eq!(error.status, Some(503));
-        assert_eq!(error.summary(), "the service returned status 503: \"starting up\"");
+        assert_eq!(
+            error.summary(),
+            "the service returned status 503: \"starting up\""
+        );
         let body = Body::from_data(Data::text("half done"));
         let note = heard(&[("Troupe-Working", "1s")], "half done");
         assert_eq!(note, Word::Progress { for_ms: 1000, body });

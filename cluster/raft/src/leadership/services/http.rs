@@ -125,7 +125,7 @@ fn time_of_attempt_ms(call: &Dispatch, now_ms: u64) -> u64 {
     let Some(deadline_ms) = call.deadline_ms else {
         return 0;
     };
-    // With `retry` or `otherwise` and no `timeout`, an attempt has a day. The terms of a call do not say whether that
+    // With `retry` or `otherwise` and no `timeout`, an attempt has a day. A call's terms do not record whether that
     // time was chosen, and include the backoff, so a time of about a day counts as none.
     let attempts = u64::from(call.attempts.unwrap_or(1).max(1));
     let each_ms = deadline_ms.saturating_sub(call.stamp.time.millis()) / attempts;
@@ -210,11 +210,15 @@ fn request(
 /// Returns the request body and its default content type.
 fn payload(fields: &Fields<'_>) -> Result<(Bytes, Option<&'static str>), Fault> {
     match (fields.get("body"), fields.text("base64")?) {
-        (Some(_), Some(_)) => Err(Fault::request("a request cannot have both `body` and `base64`")),
+        (Some(_), Some(_)) => Err(Fault::request(
+            "a request cannot have both `body` and `base64`",
+        )),
         (None, None) => Ok((Bytes::new(), None)),
         (None, Some(text)) => match BASE64.decode(text) {
             Ok(bytes) => Ok((Bytes::from(bytes), Some("application/octet-stream"))),
-            Err(error) => Err(Fault::request(format!("`base64` is not valid Base64: {error}"))),
+            Err(error) => Err(Fault::request(format!(
+                "`base64` is not valid Base64: {error}"
+            ))),
         },
         (Some(Data::Text(text)), None) => {
             let text = text.to_string_lossy();

@@ -7,8 +7,6 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustix::fs::FallocateFlags;
-
 use super::{Disk, DiskFile, Fill};
 
 /// The write size for zero-filling. The page cache keeps each write as one folio, and a later small write costs time in
@@ -44,14 +42,10 @@ impl FileDisk {
     }
 
     fn fill(file: &File, length_bytes: u64, fill: Fill) -> io::Result<()> {
-        match rustix::fs::fallocate(file, FallocateFlags::empty(), 0, length_bytes) {
-            Ok(()) => {}
-            // Some file systems cannot reserve: then only writing zeros shows whether it fits.
-            Err(rustix::io::Errno::OPNOTSUPP) => {
-                file.set_len(length_bytes)?;
-                return Self::write_zeros(file, length_bytes);
-            }
-            Err(error) => return Err(error.into()),
+        if !reserve(file, length_bytes)? {
+            // Without a reservation, only writing zeros shows whether the file fits.
+            file.set_len(length_bytes)?;
+            return Self::write_zeros(file, length_bytes);
         }
         match fill {
             Fill::Reserve => Ok(()),
@@ -72,6 +66,25 @@ impl FileDisk {
         }
         file.sync_all()
     }
+}
+
+/// Reserves the blocks of a file. Returns false if the file system does not support that.
+#[cfg(target_os = "linux")]
+fn reserve(file: &File, length_bytes: u64) -> io::Result<bool> {
+    match rustix::fs::fallocate(file, rustix::fs::FallocateFlags::empty(), 0, length_bytes) {
+        Ok(()) => Ok(true),
+        Err(rustix::io::Errno::OPNOTSUPP) => Ok(false),
+        Err(error) => Err(error.into()),
+    }
+}
+
+#[cfg(not(target_os = "linux"))]
+#[expect(
+    clippy::unnecessary_wraps,
+    reason = "the signature of the Linux version"
+)]
+fn reserve(_file: &File, _length_bytes: u64) -> io::Result<bool> {
+    Ok(false)
 }
 
 impl Disk for FileDisk {

@@ -102,7 +102,9 @@ impl MemoryDisk {
         if medium.incarnation == self.incarnation {
             Ok(medium)
         } else {
-            Err(io::Error::other("the disk has crashed since this handle was opened"))
+            Err(io::Error::other(
+                "the disk has crashed since this handle was opened",
+            ))
         }
     }
 

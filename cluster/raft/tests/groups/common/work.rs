@@ -5,7 +5,7 @@ use std::future::Future;
 use cluster::engine::model::Do;
 use cluster::{Outcome, shard_of};
 use cluster_raft::Groups;
-use cluster_raft::proposer::ProposeError;
+use cluster_raft::errors::ProposeError;
 use futures::future::join_all;
 
 use super::workers::{address, count, send};

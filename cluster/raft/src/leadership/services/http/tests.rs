@@ -196,7 +196,10 @@ fn the_server_gets_an_address_where_the_message_wants_it() {
     for refused in [r#"{"webhook":1}"#, r#"{"webhook":"a","body":"text"}"#] {
         assert!(placed(refused, call).is_err(), "{refused}");
     }
-    assert!(placed(r#"{"webhook":"a"}"#, None).is_err(), "a webhook requires a call");
+    assert!(
+        placed(r#"{"webhook":"a"}"#, None).is_err(),
+        "a webhook requires a call"
+    );
 }
 
 #[test]
