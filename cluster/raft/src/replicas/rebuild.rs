@@ -1,6 +1,6 @@
 //! Replaces a replica whose state is damaged with a copy from its leader.
 //!
-//! Guarantees: a replica discards its data only while another node leads the group and reports no damage. The last
+//! A replica discards its data only while another node leads the group and reports no damage. The last
 //! usable copy therefore stays in service, and only the reads that touch its damaged part fail. `replication::repairs`
 //! keeps raft safe while the replica catches up.
 
@@ -99,7 +99,7 @@ impl SystemGroup {
     }
 }
 
-/// Whether `node` is another node, is alive, and reports no damage in its replica of the group.
+/// Returns whether `node` is another node, is alive, and reports no damage in its replica of the group.
 fn is_intact_peer(router: &Router, group: GroupId, node: Option<NodeId>) -> bool {
     let recently = 2 * Duration::from_millis(router.limits.report_ms);
     node.is_some_and(|node| {

@@ -3,7 +3,7 @@
 //! Raft relies on a replica never forgetting an entry. A replica that has forgotten some, because its disk was restored
 //! from a snapshot or because its damaged state was discarded, therefore records where its log used to end. Until the
 //! leader has sent the log again up to that point, the replica does not stand for election, does not serve reads, and
-//! votes as if it still had those entries. Guarantees: this record survives a crash.
+//! votes as if it still had those entries. The record survives a crash.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -13,9 +13,11 @@ use std::time::Duration;
 use cluster::store::{GroupId, StoreError, StoreProvider};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
+use tracing::Span;
 
 use super::messages::ReplicaAddress;
 use crate::errors::group_name;
+use crate::operation::{Operation, OperationKind};
 use crate::ports::disk::Disk;
 use crate::records::file;
 use crate::rpc::encoding::{self, WireLogId, WireVote};
@@ -26,7 +28,7 @@ pub(super) const LOG_REVERTED: &str = "E-log-reverted";
 
 const FILE: &str = "repairs";
 const KIND: &str = "replica";
-/// How long a finished repair is still reported. Most take less than a second, so nobody would see them otherwise.
+/// How long a finished repair is still reported. Most take less than a second and would otherwise go unnoticed.
 const REPORTED_FOR: Duration = Duration::from_secs(60 * 60);
 /// The shortest time between two rebuilds of a replica, so that a failing disk does not keep its leader busy.
 const REBUILD_BACKOFF: Duration = Duration::from_secs(10);
@@ -62,11 +64,13 @@ pub struct RepairStatistics {
 #[derive(Default)]
 struct State {
     running: BTreeMap<GroupId, Repair>,
+    /// The span of each running repair.
+    operations: BTreeMap<GroupId, Operation>,
     /// When the last repair of each group ended, and its cause.
     finished: BTreeMap<GroupId, (Instant, String)>,
     /// Groups whose state is older than the start of their log.
     stale: BTreeMap<GroupId, String>,
-    /// Why groups did not open.
+    /// The errors of groups that failed to open.
     open_errors: BTreeMap<GroupId, String>,
     reversions: u64,
     rebuilds: u64,
@@ -93,8 +97,13 @@ impl Repairs {
             Err(error) => return Err(error),
         };
         let own = repairs.into_iter().filter(|_| node == local);
+        let running: BTreeMap<_, _> = own.map(|one| (one.replica.group(), one)).collect();
+        let resumed = running
+            .keys()
+            .map(|group| (*group, start_operation(*group, local)));
         let state = State {
-            running: own.map(|one| (one.replica.group(), one)).collect(),
+            operations: resumed.collect(),
+            running,
             ..State::default()
         };
         Ok(Self {
@@ -119,16 +128,20 @@ impl Repairs {
         let bytes = [&record[..], &crc32fast::hash(&record).to_le_bytes()].concat();
         file::write(&*self.disk, FILE, &bytes)?;
         self.disk.sync_directory()?;
+        if running.contains_key(&group) {
+            let start = || start_operation(group, self.local);
+            state.operations.entry(group).or_insert_with(start);
+        }
         state.running = running;
         Ok(())
     }
 
-    /// Whether the replica is being repaired.
+    /// Returns whether the replica is being repaired.
     pub(crate) fn is_running(&self, replica: ReplicaAddress) -> bool {
         self.state().of(replica).is_some()
     }
 
-    /// Whether the replica may vote for a candidate whose log ends at `last`.
+    /// Returns whether the replica may vote for a candidate whose log ends at `last`.
     pub(super) fn allows_vote(&self, replica: ReplicaAddress, last: Option<LogId>) -> bool {
         let state = self.state();
         state.of(replica).is_none_or(|one| last >= one.through())
@@ -158,18 +171,19 @@ impl Repairs {
         );
         let repair = Repair {
             replica,
-            // It may have acknowledged more to earlier leaders, and whatever counted is committed.
+            // It may have acknowledged more to earlier leaders; any such entry that mattered is committed.
             through: acknowledged.max(committed).map(Into::into),
             discard: None,
             cause,
         };
         self.save(&mut state, group, Some(repair))?;
         state.reversions += 1;
+        let _entered = state.span(group).entered();
         tracing::error!(
             code = LOG_REVERTED,
             group = group_name(group),
             index,
-            "this replica has lost entries that it had acknowledged; it is rebuilt from the leader"
+            "this replica has lost entries that it had acknowledged; rebuilding it from the leader"
         );
         Ok(())
     }
@@ -187,21 +201,22 @@ impl Repairs {
             // The log may be gone already, and the vote with it.
             return Ok(());
         }
-        tracing::warn!(group = group_name(group), %cause, "a damaged replica is rebuilt from the leader");
         let repair = Repair {
             replica,
             through: last.max(known.and_then(Repair::through)).map(Into::into),
             discard: Some(Discard {
                 vote: vote.map(Into::into),
             }),
-            cause,
+            cause: cause.clone(),
         };
         self.save(&mut state, group, Some(repair))?;
         state.rebuilds += 1;
+        let _entered = state.span(group).entered();
+        tracing::warn!(group = group_name(group), %cause, "rebuilding a damaged replica from the leader");
         Ok(())
     }
 
-    /// The data to keep, if the replica still has to discard its state and its log.
+    /// Returns the data to keep, if the replica still has to discard its state and its log.
     pub(crate) fn pending_discard(&self, replica: ReplicaAddress) -> Option<Discard> {
         self.state().of(replica)?.discard
     }
@@ -223,31 +238,40 @@ impl Repairs {
         self.save(&mut state, replica.group(), repair)
     }
 
-    /// Takes note that the replica has flushed the leader's log up to `last`. Returns whether that ends a repair.
+    /// Records that the replica has flushed the leader's log up to `last`. Returns whether that ends a repair.
     pub(super) fn advance(&self, replica: ReplicaAddress, last: Option<LogId>) -> bool {
         let (mut state, group) = (self.state(), replica.group());
         let is_complete = |repair: &&Repair| repair.discard.is_none() && last >= repair.through();
         let Some(repair) = state.of(replica).filter(is_complete).cloned() else {
             return false;
         };
+        let _entered = state.span(group).entered();
         if let Err(error) = self.save(&mut state, group, None) {
             tracing::error!(group = group_name(group), %error, "cannot record the end of a repair");
             return false;
         }
-        tracing::info!(group = group_name(group), "the replica is rebuilt");
+        tracing::info!(group = group_name(group), "replica rebuilt");
+        if let Some(operation) = state.operations.remove(&group) {
+            operation.succeed();
+        }
         state.finished.insert(group, (Instant::now(), repair.cause));
         true
     }
 
-    /// Forgets the problems of a group whose replica this node has given up or replaced, unless it is `kept`.
+    /// Clears the problems of a group whose replica was removed or replaced. A repair of the replica `kept` continues.
     pub(crate) fn forget(&self, group: GroupId, kept: Option<ReplicaAddress>) {
         let mut state = self.state();
         state.stale.remove(&group);
         state.open_errors.remove(&group);
         let known = state.running.get(&group);
-        if known.is_some_and(|known| Some(known.replica) != kept)
-            && let Err(error) = self.save(&mut state, group, None)
-        {
+        if known.is_none_or(|known| Some(known.replica) == kept) {
+            return;
+        }
+        let _entered = state.span(group).entered();
+        if let Some(operation) = state.operations.remove(&group) {
+            operation.fail(&"the replica was removed or replaced before it caught up");
+        }
+        if let Err(error) = self.save(&mut state, group, None) {
             tracing::error!(group = group_name(group), %error, "cannot record the end of a repair");
         }
     }
@@ -257,12 +281,12 @@ impl Repairs {
         self.state().stale.insert(group, reason);
     }
 
-    /// Records why a group did not open.
+    /// Records the error of a group that failed to open.
     pub(crate) fn note_open_error(&self, group: GroupId, reason: String) {
         self.state().open_errors.insert(group, reason);
     }
 
-    /// Why the state of a group is unusable, if it is.
+    /// Returns the reason why a group's state is unusable, if it is.
     pub(crate) fn damage(&self, group: GroupId) -> Option<String> {
         match self.stores.damage(group) {
             Some(reason) => Some(format!("E-store-corrupt: {reason}")),
@@ -270,14 +294,14 @@ impl Repairs {
         }
     }
 
-    /// Whether the last repair of a group was too recent to start another.
+    /// Returns whether the last repair of a group was too recent to start another.
     pub(crate) fn is_backing_off(&self, group: GroupId) -> bool {
         let state = self.state();
         let last = state.finished.get(&group);
         last.is_some_and(|(at, _)| at.elapsed() < REBUILD_BACKOFF)
     }
 
-    /// Those of `groups` whose replica here is damaged or being repaired.
+    /// Returns those of `groups` whose local replica is damaged or being repaired.
     pub(crate) fn damaged(&self, groups: &[GroupId]) -> BTreeSet<GroupId> {
         let is_damaged = |group: &GroupId| {
             self.damage(*group).is_some() || self.state().running.contains_key(group)
@@ -285,7 +309,7 @@ impl Repairs {
         groups.iter().copied().filter(is_damaged).collect()
     }
 
-    /// The problem of a group's replica, if it has or recently had one.
+    /// Returns the current or recent problem of a group's replica.
     pub(crate) fn problem(&self, group: GroupId) -> Option<Problem> {
         let damage = self.damage(group);
         let state = self.state();
@@ -296,7 +320,7 @@ impl Repairs {
             return Some(Problem::error(KIND, text("is damaged", &cause)));
         }
         if let Some(cause) = state.open_errors.get(&group) {
-            return Some(Problem::error(KIND, text("does not open", cause)));
+            return Some(Problem::error(KIND, text("cannot be opened", cause)));
         }
         if let Some(Repair { cause, .. }) = state.running.get(&group) {
             return Some(Problem::error(KIND, text("is being rebuilt", cause)));
@@ -316,7 +340,20 @@ impl Repairs {
     }
 }
 
+fn start_operation(group: GroupId, local: NodeId) -> Operation {
+    Operation::start(OperationKind::ReplicaRebuild)
+        .with_group(group)
+        .with_nodes(None, Some(local))
+}
+
 impl State {
+    /// Returns the span of a group's running repair.
+    fn span(&self, group: GroupId) -> Span {
+        self.operations
+            .get(&group)
+            .map_or_else(Span::none, Operation::span)
+    }
+
     fn of(&self, replica: ReplicaAddress) -> Option<&Repair> {
         let repair = self.running.get(&replica.group());
         repair.filter(|repair| repair.replica == replica)

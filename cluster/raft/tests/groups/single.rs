@@ -1,10 +1,9 @@
-//! One node: it starts at once, keeps what it acknowledged through a stop and through a crash, and
-//! refuses to go on without its log.
+//! Tests of a single node: it keeps acknowledged writes across a stop and a crash, and does not start without its log.
 
 use std::time::Instant;
 
 use crate::common::{Machine, PATIENCE, config, hashes, write};
-use cluster_raft::bootstrap::Discovery;
+use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::{Groups, StartError};
 use transport_memory::MemoryNetwork;
 

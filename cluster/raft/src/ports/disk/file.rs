@@ -1,6 +1,5 @@
-//! The disk port on real files, all in one folder. It comes after the log; the file system comes
-//! after it. Guarantees: flushes are `fdatasync`, a name is durable after `fsync` of the folder.
-//! Left to others: whether the device honours a flush.
+//! Implements the disk port on a directory of real files. Data is flushed with `File::sync_data`, and names by syncing
+//! the directory.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -8,31 +7,28 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustix::fs::FallocateFlags;
-
 use super::{Disk, DiskFile, Fill};
 
-/// Bytes of zeros written at once when a file is filled. The kernel keeps what was written at once as one
-/// piece of its cache, and each later write into a piece costs it a walk over the piece, and is counted
-/// as if all of it were written: with 1 MiB, a flush of 2.4 KiB took up to 70 % more CPU.
+/// The write size for zero-filling. The page cache keeps each write as one folio, and a later small write costs time in
+/// proportion to the folio's size: with 1 MiB, flushing 2.4 KiB took up to 70% more CPU.
 const ZERO_BYTES: usize = 4 << 10;
 
-/// Zeros after which the file is flushed, so that another file's flush never waits for all of it.
+/// The flush interval while zero-filling, so that another file's flush never waits for the whole file.
 const ZEROS_FLUSHED_BYTES: u64 = 1 << 20;
 
-/// A folder of real files.
+/// A directory of real files.
 #[derive(Debug)]
 pub struct FileDisk {
     folder: PathBuf,
-    /// Kept open: its `fsync` makes names durable.
+    /// The open directory, for `fsync`.
     directory: File,
 }
 
 impl FileDisk {
-    /// Opens a folder, making it (and its parents) if it is not there.
+    /// Opens a directory, creating it and its parents if necessary.
     ///
     /// # Errors
-    /// What the file system reports.
+    /// Any I/O error.
     pub fn open(folder: &Path) -> io::Result<Self> {
         std::fs::create_dir_all(folder)?;
         let directory = File::open(folder)?;
@@ -46,14 +42,10 @@ impl FileDisk {
     }
 
     fn fill(file: &File, length_bytes: u64, fill: Fill) -> io::Result<()> {
-        match rustix::fs::fallocate(file, FallocateFlags::empty(), 0, length_bytes) {
-            Ok(()) => {}
-            // Some file systems cannot reserve: then only writing zeros shows whether it fits.
-            Err(rustix::io::Errno::OPNOTSUPP) => {
-                file.set_len(length_bytes)?;
-                return Self::write_zeros(file, length_bytes);
-            }
-            Err(error) => return Err(error.into()),
+        if !reserve(file, length_bytes)? {
+            // Without a reservation, only writing zeros shows whether the file fits.
+            file.set_len(length_bytes)?;
+            return Self::write_zeros(file, length_bytes);
         }
         match fill {
             Fill::Reserve => Ok(()),
@@ -76,6 +68,25 @@ impl FileDisk {
     }
 }
 
+/// Reserves the blocks of a file. Returns false if the file system does not support that.
+#[cfg(target_os = "linux")]
+fn reserve(file: &File, length_bytes: u64) -> io::Result<bool> {
+    match rustix::fs::fallocate(file, rustix::fs::FallocateFlags::empty(), 0, length_bytes) {
+        Ok(()) => Ok(true),
+        Err(rustix::io::Errno::OPNOTSUPP) => Ok(false),
+        Err(error) => Err(error.into()),
+    }
+}
+
+#[cfg(not(target_os = "linux"))]
+#[expect(
+    clippy::unnecessary_wraps,
+    reason = "the signature of the Linux version"
+)]
+fn reserve(_file: &File, _length_bytes: u64) -> io::Result<bool> {
+    Ok(false)
+}
+
 impl Disk for FileDisk {
     fn create(&self, name: &str, length_bytes: u64, fill: Fill) -> io::Result<Arc<dyn DiskFile>> {
         let path = self.folder.join(name);
@@ -85,7 +96,7 @@ impl Disk for FileDisk {
             .create_new(true)
             .open(&path)?;
         if let Err(error) = Self::fill(&file, length_bytes, fill) {
-            // The half-made file only takes room; the error that matters is the first.
+            // Best effort: the first error is the one to report.
             let _ = std::fs::remove_file(&path);
             return Err(error);
         }
@@ -111,7 +122,7 @@ impl Disk for FileDisk {
     fn list(&self) -> io::Result<Vec<String>> {
         let mut names = Vec::new();
         for entry in std::fs::read_dir(&self.folder)? {
-            // A name that is not text cannot be one of ours.
+            // A name that is not UTF-8 cannot be one of ours.
             if let Ok(name) = entry?.file_name().into_string() {
                 names.push(name);
             }
