@@ -1,6 +1,7 @@
-//! Measures shards without log and disk: hops of tokens around a ring of scripted workers, inside one
-//! shard or across several, durable-style adds, each an entry of its own or batched, and how fast the
-//! history of a worker is read and run again. Prints turns a second, and the bytes of all that was written for one.
+//! Benchmarks shards without a log or disk, and prints turns per second and bytes written per turn.
+//!
+//! The workloads are tokens that hop around a ring of workers (in one shard or across several), counter increments (one
+//! per entry or batched), and the replay of a worker's history.
 //!
 //! `cargo run --release -p troupe-cluster --example hops -- [inside|across|adds|replay] [TIMES]`
 
@@ -48,9 +49,9 @@ export const Account = act(() => withState(() => ({ owner: { name: 'Ada', countr
     send(worker('Audit'), computeState([account, m], (a, m) => ({ type: 'BOOKED', id: m.id, balance: a.balance })))])))),
   { daemon: true, key: m => m.account });
 ";
-/// The one life of all shards.
+/// The incarnation of all shards.
 const LIFE: Incarnation = Incarnation(1);
-/// Acknowledgements of a channel come once in so many rounds.
+/// Rounds between two acknowledgements of a channel.
 const ACKNOWLEDGE_EVERY: u64 = 100;
 
 struct Bench {
@@ -66,7 +67,7 @@ impl Bench {
             time_ms: 1000 + self.index,
             entropy: [1; 16],
         };
-        // As in the log: encoded once, read by every replica.
+        // Encode and decode the entry, as the log does.
         let entry = Entry { stamp, commands }.encode().unwrap();
         let entry = Entry::decode(&entry).unwrap();
         let applied = self.shard.apply(self.index, &entry);
@@ -74,7 +75,7 @@ impl Bench {
         applied.unwrap().actions
     }
 
-    /// Bytes of keys and values that all entries so far have written, also of what was written again.
+    /// Returns the key and value bytes written so far, including overwrites.
     fn written(&self) -> u64 {
         self.shard.store().unflushed_bytes()
     }
@@ -165,11 +166,12 @@ fn inside(workers: u64, tokens: u64, hops: u64) {
     let rate = turns as f64 / began.elapsed().as_secs_f64();
     let bytes = bench.written() / turns;
     println!(
-        "ring of {workers}, {tokens} tokens: {rate:.0} hops/s ({turns} hops, {entries} entries), {bytes} bytes each"
+        "ring of {workers}, {tokens} tokens: {rate:.0} hops/s ({turns} hops, {entries} entries), {bytes} bytes \
+         per hop"
     );
 }
 
-/// Rounds: in each, every shard takes in one entry what the others sent it in the round before.
+/// Runs in rounds. In each round, every shard applies the previous round's parcels in one entry.
 fn across(shards: u32, workers: u64, tokens: u64, hops: u64) {
     let mut benches: Vec<Bench> = (0..shards).map(|shard| bench(shard, shards)).collect();
     let mut waiting: Vec<Vec<Command>> = vec![Vec::new(); shards as usize];
@@ -243,10 +245,10 @@ fn adds(batch: u64, keys: u64, count: u64) {
     }
     let rate = count as f64 / began.elapsed().as_secs_f64();
     let bytes = bench.written() / count;
-    println!("{keys} counters, {batch} adds an entry: {rate:.0} adds/s, {bytes} bytes each");
+    println!("{keys} counters, {batch} adds per entry: {rate:.0} adds/s, {bytes} bytes per add");
 }
 
-/// Fills the history of an account, then reads it page by page and runs it again, as the door does.
+/// Fills the history of an account, then reads and replays it page by page, as the gateway does.
 fn replay(count: u64) {
     const PAGE: usize = 500;
     let mut bench = bench(0, 1);
@@ -284,7 +286,7 @@ fn replay(count: u64) {
     let rate = replayed.turns as f64 / took.as_secs_f64();
     let share = 100.0 * reading.as_secs_f64() / took.as_secs_f64();
     println!(
-        "{} turns of an account from history: {rate:.0}/s, reading was {share:.0} % of it",
+        "replayed {} turns of an account: {rate:.0}/s, {share:.0} % of the time spent reading",
         replayed.turns
     );
 }

@@ -1,21 +1,20 @@
-//! Which shard owns which address.
+//! Maps addresses to shards.
 //!
-//! Before it: doors and effects, which have an address. After it: a shard's log, or a channel to it.
-//! Guarantees: every version and node agrees, because the hashed bytes are fixed here; instances of one
-//! key, or of keys with one group, are in one shard, whatever their workers.
-//! Leaves to others: where a shard lives (the shard map).
+//! The hashed bytes are fixed, so all nodes and versions agree. Instances with the same key or key group share a shard,
+//! regardless of their worker.
 
 use transport::{Address, ShardId};
 use vm::worker::GATE_PREFIX;
 
 use crate::hash;
 
-/// The key of the one instance of a worker without `key`.
+/// The key of the single instance of a worker without the `key` option.
 pub(crate) const DEFAULT_KEY: &str = "default";
 
-/// The shard of an instance, or the home shard of a bare name, where its one instance without a key of its
-/// own is as well. A key's shard is that of its group where it begins with one (`{customer-7}/order-3`), else
-/// of all of it; names do not matter, so that what belongs together is together.
+/// Returns the shard that owns an address.
+///
+/// A bare name and its `default` instance map to the name's home shard. Any other instance is placed by its key alone,
+/// or by the key's group prefix if it has one (`{customer-7}/order-3`), so that related instances are co-located.
 #[must_use]
 pub fn shard_of(address: &Address, shard_count: u32) -> ShardId {
     assert!(shard_count > 0, "a cluster has at least one shard");
@@ -27,13 +26,13 @@ pub fn shard_of(address: &Address, shard_count: u32) -> ShardId {
     ShardId((hash % u64::from(shard_count)) as u32)
 }
 
-/// Whether an address is a gate, where runs of a worker wait until they may begin.
+/// Returns whether the address is a limiter, at which the runs of a worker with `limit` wait to start.
 pub(crate) fn is_gate(address: &Address) -> bool {
     let key = address.key();
     key.and_then(|key| key.strip_prefix(GATE_PREFIX)) == Some(address.name())
 }
 
-/// What of a key says where it lives.
+/// Returns the part of a key that determines its shard.
 pub(crate) fn group_of(key: &str) -> &str {
     let braced = key.strip_prefix('{').and_then(|rest| rest.split_once('}'));
     match braced {
@@ -66,7 +65,7 @@ mod tests {
     fn a_key_with_a_group_is_where_the_group_is() {
         assert_eq!(at("Order/{customer-7}/3"), at("Account/customer-7"));
         assert_eq!(at("Order/{customer-7}/3"), at("Order/{customer-7}/4"));
-        // Only in front, and only with something in it.
+        // A group must be a non-empty prefix.
         assert_ne!(at("Order/3{customer-7}"), at("Account/customer-7"));
         assert_ne!(at("Order/{}3"), at("Order/{}4"));
         assert_ne!(at("Order/{3"), at("Order/{4"));

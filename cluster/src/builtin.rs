@@ -1,26 +1,24 @@
-//! The services that every cluster has: `Http`, `Bus` and `Log`, through which all input and output
-//! of workers passes.
+//! The built-in services `Http`, `Bus` and `Log`, through which workers perform all I/O.
 //!
-//! Before it: a message to one of these names. After it: the queue of the name in the sender's own
-//! shard, and the leader's driver, which performs it. Guarantees: a worker that is deployed under
-//! such a name takes its place, in its namespace. Leaves to others: what each of them does.
+//! Requests to them are queued in the sender's own shard and performed by its leader. A worker deployed under one of
+//! these names replaces the service in its namespace.
 
-/// One of them.
+/// A built-in service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum BuiltIn {
-    /// Makes an HTTP request; the response or an error comes back as a message.
+    /// Makes an HTTP request and returns the response or error as a message.
     Http,
     /// Publishes on the bus.
     Bus,
-    /// Writes a record into the node's log.
+    /// Writes a record to the node's log.
     Log,
 }
 
 impl BuiltIn {
-    /// All of them.
+    /// All built-in services.
     pub const ALL: [BuiltIn; 3] = [BuiltIn::Http, BuiltIn::Bus, BuiltIn::Log];
 
-    /// Its name, by which scripts address it.
+    /// Returns the name by which scripts address the service.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -30,7 +28,7 @@ impl BuiltIn {
         }
     }
 
-    /// The built-in service of that name.
+    /// Returns the built-in service with this name.
     #[must_use]
     pub fn of(name: &str) -> Option<BuiltIn> {
         BuiltIn::ALL.into_iter().find(|one| one.name() == name)

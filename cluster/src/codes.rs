@@ -1,89 +1,86 @@
-//! The stable codes of refusals and dead letters, with a title each.
-//!
-//! Before and after it: nothing; `commands/`, the door and `docs/errors` read it.
-//! Guarantees: a code keeps its meaning. Leaves to others: the codes of scripts (`vm`).
+//! Stable error codes for rejected requests and dead letters. The codes of script errors are in `vm`.
 
-/// A panic in the engine while a turn ran: the turn was undone and the worker failed.
+/// The engine panicked during a turn. The turn was rolled back and counts as a failure.
 pub const INTERNAL: &str = "E-internal";
-/// No worker of that name is deployed, and the request needs one.
+/// No worker with this name is deployed.
 pub const UNKNOWN_WORKER: &str = "E-unknown-worker";
-/// There is no such instance.
+/// The instance does not exist.
 pub const UNKNOWN_INSTANCE: &str = "E-unknown-instance";
-/// The instance runs already.
+/// The instance is already running.
 pub const RUNNING: &str = "E-running";
-/// The instance has ended, and its worker does not start again by a message.
+/// The instance has ended, and a message does not restart its worker.
 pub const ENDED: &str = "E-ended";
-/// The instance was killed or failed while the message waited in its mailbox.
+/// The run ended while the message was in its mailbox.
 pub const MAILBOX_LEFT: &str = "E-mailbox-left";
-/// Too much is waiting; try again later.
+/// Too much work is queued; retry later.
 pub const BUSY: &str = "E-busy";
-/// The disk of the state is too far behind for more work of clients; try again later.
+/// The state store has too many unflushed bytes to accept client requests; retry later.
 pub const DISK_BEHIND: &str = "E-disk-behind";
 /// The instance's mailbox is full.
 pub const MAILBOX_FULL: &str = "E-mailbox-full";
-/// Too much waits for this external service.
+/// The queue of the external service is full.
 pub const SERVICE_FULL: &str = "E-service-full";
-/// The external service stayed silent until the message's time to live ended.
+/// The external service did not reply within the message's time to live.
 pub const SERVICE_SILENT: &str = "E-service-silent";
-/// The external service said that it failed.
+/// The external service reported an error.
 pub const SERVICE_ERROR: &str = "E-service-error";
-/// The external service answered what is no answer.
+/// The external service sent an invalid reply.
 pub const SERVICE_ANSWER: &str = "E-service-answer";
-/// Too many read this source.
+/// The source has too many readers.
 pub const SOURCE_FULL: &str = "E-source-full";
-/// The name is that of a reactive function, which is read, or the request reads what is none.
+/// A reactive function was used as a worker, or a worker as a reactive function.
 pub const REACTIVE: &str = "E-reactive";
-/// Too many messages in a row without anything from outside.
+/// Too many messages caused each other without any external input.
 pub const CHAIN: &str = "E-chain";
-/// The message is too large to travel between shards.
+/// The message is too large to send between shards.
 pub const TOO_LARGE: &str = "E-too-large";
 /// The idempotency key was used for another request.
 pub const KEY_REUSED: &str = "E-idempotency-reused";
-/// The request is older than what the shard remembers; whether it took effect is unknown here.
+/// The request is older than the shard's deduplication window, so its outcome is unknown.
 pub const OUTCOME_UNKNOWN: &str = "E-outcome-unknown";
 /// The request was sent to a shard that does not own its target.
 pub const WRONG_SHARD: &str = "E-wrong-shard";
 /// The channel belongs to another incarnation of this shard.
 pub const WRONG_INCARNATION: &str = "E-wrong-incarnation";
-/// The bytes are no program, or one that this version does not run.
+/// The bytes are not a program that this version can run.
 pub const BAD_PROGRAM: &str = "E-bad-program";
-/// The name was given another program while its instances were moved to this one.
+/// A later deploy replaced the target program during a migration.
 pub const SUPERSEDED: &str = "E-superseded";
 /// The program is not installed in this shard.
 pub const UNKNOWN_PROGRAM: &str = "E-unknown-program";
-/// The bytes are no value of the language.
+/// The bytes do not encode a script value.
 pub const BAD_BODY: &str = "E-bad-body";
-/// The key is one that only the runtime makes.
+/// The key is reserved for keys that the runtime generates.
 pub const RESERVED_KEY: &str = "E-reserved-key";
-/// There is no dead letter of that number.
+/// No dead letter has this number.
 pub const UNKNOWN_DEAD_LETTER: &str = "E-unknown-dead-letter";
-/// The command or its parcels are not what this shard can read.
+/// The shard cannot decode the command or its parcels.
 pub const MALFORMED: &str = "E-malformed";
 /// The `key` function of the worker failed for this message.
 pub const KEY_FAILED: &str = "E-key-failed";
-/// A script named a target that no address can be made of.
+/// A script specified an invalid target address.
 pub const BAD_ADDRESS: &str = "E-bad-address";
-/// A limit has a value with which the shard could not go on.
+/// A limit has a value that would stall the shard.
 pub const BAD_LIMIT: &str = "E-bad-limit";
-/// The replicas of the shard have different states, and none has a majority: the shard has stopped.
+/// The shard has stopped because its replicas diverged and no state has a majority.
 pub const DISAGREEMENT: &str = "E-disagreement";
-/// There is no member of that id or name.
+/// No member has this id or name.
 pub const MEMBER_UNKNOWN: &str = "E-member-unknown";
-/// The member runs, or holds replicas.
+/// The member is running or holds replicas.
 pub const MEMBER_IN_USE: &str = "E-member-in-use";
-/// There is no shard of that number.
+/// No shard has this number.
 pub const SHARD_UNKNOWN: &str = "E-shard-unknown";
-/// The shard map does not allow the move, or the place that was asked for.
+/// The shard map does not allow the requested move or placement.
 pub const MOVE_IMPOSSIBLE: &str = "E-move-impossible";
-/// What is to be recovered has a quorum, and goes on by itself.
+/// The group has a quorum and needs no recovery.
 pub const HAS_QUORUM: &str = "E-has-quorum";
-/// Nothing can go on from that node: it is silent, or holds no replica that takes part.
+/// The node cannot be a recovery source: it is unreachable or holds no active replica.
 pub const RECOVER_SOURCE: &str = "E-recover-source";
-/// No backup could be made: something changed again and again while it began.
+/// The backup failed because the cluster kept changing while it started.
 pub const BACKUP_FAILED: &str = "E-backup-failed";
-/// A backup that cannot be gone on with.
+/// The backup can no longer be continued.
 pub const BACKUP_GONE: &str = "E-backup-gone";
-/// A version of what scripts mean that a member does not support, or that is no newer one.
+/// The semantics version is not supported by a member, or is older than the active one.
 pub const SEMANTICS: &str = "E-semantics";
 /// The instance was killed.
 pub const KILLED: &str = "E-killed";

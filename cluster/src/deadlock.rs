@@ -1,7 +1,7 @@
-//! Finds runs that wait for each other: through calls, children, and the slots of a `limit`.
+//! Detects runs that wait for each other through calls, children, or the slots of a `limit`.
 //!
-//! Nothing is computed while workers run. When somebody looks at an instance, the gateway drives a [`Search`], which
-//! asks the shards for the nodes of the wait-for graph one by one.
+//! Nothing is computed while workers run. When a client inspects an instance, the gateway drives a [`Search`], which
+//! reads the nodes of the wait-for graph from the shards one by one.
 
 mod reading;
 mod search;
@@ -18,12 +18,12 @@ pub use search::{Deadlock, Search, Step};
 pub enum Node {
     /// The current run of an instance.
     Instance(Address),
-    /// The gate of a worker, for a group of keys.
+    /// The limiter of a worker, for one key group.
     Gate(Address, u64),
 }
 
 impl Node {
-    /// The address that decides its shard.
+    /// Returns the address that determines the node's shard.
     #[must_use]
     pub fn address(&self) -> &Address {
         match self {
@@ -32,24 +32,24 @@ impl Node {
     }
 }
 
-/// A run that only replies can continue, or a gate whose slots are all taken.
+/// A run that only a reply can resume, or a limiter whose slots are all in use.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Blocked {
-    /// The step of a run, which shows whether it has moved between two reads.
+    /// The run's step, which shows whether it advanced between two reads.
     step: u64,
     /// The story of the last input of a run.
     story: Option<MessageId>,
-    /// It continues if any of these does.
+    /// The node can continue if any of these can.
     waits: Vec<Wait>,
     /// The calls that a run has received and not answered.
     owes: Vec<CallId>,
-    /// Nodes that may have received a call of a blocked run, with the stories of those that wait at a gate.
+    /// Nodes that may have received a call from a blocked run. Runs queued at a limiter come with their story.
     neighbours: Vec<(Node, Option<MessageId>)>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 enum Wait {
     For(Node),
-    /// A caller does not store whom it called. The callee is found by the calls that it owes.
+    /// A caller does not store its callee, so the callee is found by its unanswered calls.
     Call(CallId),
 }

@@ -1,10 +1,9 @@
-//! What runs turns, as the shard sees it: programs, runs, inputs and effects as plain data.
+//! The interface between a shard and the engine that executes turns.
 //!
-//! Before it: the run queue, which gives an input to a run. After it: effects, which the shard makes
-//! into messages. Guarantees asked of an engine: pure and total; a turn that traps or panics leaves
-//! its run as it was. Leaves to others: ids, stamps, queues, timers, restarts.
+//! An engine must be deterministic and terminate on every input. A turn that traps or panics must leave its run
+//! unchanged. The shard handles ids, stamps, queues, timers and restarts.
 //!
-//! Production runs scripts ([`script`]); simulations of the core may run a model, which is faster.
+//! Production uses the [`script`] engine; simulations may use the faster model engine.
 
 pub(crate) mod exit;
 #[cfg(any(test, feature = "model"))]
@@ -23,29 +22,29 @@ use crate::limits::FAILURE_TEXT_BYTES_MAX;
 use crate::message::Body;
 use crate::record::{Failure, KeptState, LabelsRecord, TurnInput};
 
-/// Makes programs out of bytes.
+/// A loader of programs.
 pub trait Engine: Send + Sync {
-    /// Reads and verifies a program.
+    /// Decodes and verifies a program.
     ///
     /// # Errors
     ///
-    /// What is wrong with the bytes.
+    /// Describes why the bytes are invalid.
     fn load(&self, bytes: &[u8]) -> Result<Arc<dyn Program>, String>;
 }
 
-/// A program whose runs can be made.
+/// A loaded program.
 pub trait Program: Send + Sync {
-    /// The worker of that name, exported or not.
+    /// Returns the properties of the named worker, whether or not it is exported.
     fn worker(&self, name: &str) -> Option<WorkerFacts>;
 
-    /// The names of the exported workers.
+    /// Returns the names of the exported workers.
     fn exported(&self) -> Vec<String>;
 
-    /// The key of the instance that takes a message to the bare name of a keyed worker.
+    /// Returns the key of the instance that receives a message sent to the bare name of a keyed worker.
     ///
     /// # Errors
     ///
-    /// A script error, or a result that is no key.
+    /// Fails if the `key` function throws or returns an invalid key.
     fn key_of(
         &self,
         worker: &str,
@@ -53,50 +52,50 @@ pub trait Program: Send + Sync {
         limits: &vm::limits::Limits,
     ) -> Result<String, Failure>;
 
-    /// The rest in milliseconds before restart number `failures` of a worker; none where it stays
-    /// failed.
+    /// Returns the backoff in milliseconds before restart number `failures`, or `None` if the worker stays failed.
     fn rest_after_ms(&self, worker: &str, failures: u32) -> Option<u64>;
 
-    /// Whether a worker is not restarted after this error, whatever its backoff says.
+    /// Returns whether this error prevents a restart, regardless of the worker's backoff.
     fn gives_up(&self, _worker: &str, _thrown: &Thrown, _limits: &vm::limits::Limits) -> bool {
         false
     }
 
-    /// When runs of a worker are started by the clock.
+    /// Returns the worker's schedule.
     fn schedule(&self, worker: &str) -> Option<&vm::schedule::Schedule>;
 
-    /// Whether a worker has the option `limit`.
+    /// Returns whether the worker has the `limit` option.
     fn is_limited(&self, _worker: &str) -> bool {
         false
     }
 
-    /// A run that was not started. None where the program has no such worker.
+    /// Creates a run that has not started yet, or returns `None` if the program has no such worker.
     fn start(&self, worker: &str, address: &Address, run: [u8; 16]) -> Option<Box<dyn Run>>;
 
-    /// A run as [`Run::snapshot`] left it.
+    /// Restores a run from a [`Run::snapshot`].
     ///
     /// # Errors
     ///
-    /// What is wrong with the bytes.
+    /// Describes why the snapshot is invalid.
     fn resume(&self, snapshot: &[u8]) -> Result<Box<dyn Run>, String>;
 
-    /// A way for runs of another program to take this one.
+    /// Prepares a migration of runs from another program to this one.
     ///
     /// # Errors
     ///
-    /// What is wrong with the plan.
+    /// Describes why the plan is invalid.
     fn migration(&self, _plan: &[u8]) -> Result<Box<dyn Migration>, String> {
-        Err("this engine moves no runs".to_owned())
+        Err("this engine does not support migration".to_owned())
     }
 }
 
-/// A way from one program to another.
+/// A migration from one program to another.
 pub trait Migration: Send {
-    /// The run in the new program. `unconverted` is the snapshot that it had there, where it left that with its last step.
+    /// Migrates a run. If the run left the target program with its last step, `unconverted` is its snapshot from before
+    /// that step.
     ///
     /// # Errors
     ///
-    /// Why it stays as it is.
+    /// Describes why the run cannot be migrated.
     fn migrate(
         &self,
         run: &dyn Run,
@@ -105,45 +104,45 @@ pub trait Migration: Send {
     ) -> Result<Moved, String>;
 }
 
-/// A run that has taken another program.
+/// A run after migration.
 pub struct Moved {
     /// The run.
     pub run: Box<dyn Run>,
-    /// What its waits need now.
+    /// The effects that its waits require in the new program.
     pub effects: Vec<Effect>,
-    /// Whether a state was given the form of another version.
+    /// Whether a state was converted to another version.
     pub is_converted: bool,
-    /// Instructions that it took.
+    /// Instructions executed.
     pub instructions: u64,
 }
 
-/// What the shard must know of a worker.
+/// The properties of a worker that the shard needs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WorkerFacts {
     /// Whether it can be addressed by its name.
     pub exported: bool,
-    /// Starts when deployed, or on the first message to a key.
+    /// Whether it starts on deploy, or on the first message to a key.
     pub daemon: bool,
-    /// Messages to the bare name are spread over instances by a key.
+    /// Whether messages to the bare name are routed to instances by key.
     pub keyed: bool,
-    /// A message to an ended instance starts a new run.
+    /// Whether a message to an ended instance starts a new run.
     pub reused: bool,
-    /// A failed run goes on after a rest.
+    /// Whether a failed run restarts after a backoff.
     pub restarts: bool,
-    /// It goes on from the beginning, not from the wait at which the failing turn began.
+    /// Whether it restarts from the beginning, instead of from the wait before the failed turn.
     pub restarts_from_start: bool,
-    /// How long it may receive nothing before it ends, where the script says so, in milliseconds.
+    /// The `idle` option: milliseconds without messages after which a run ends.
     pub idle_ms: Option<u64>,
-    /// How long an ended run is kept, where the script says so, in milliseconds.
+    /// The `retention` option: milliseconds for which an ended run is retained.
     pub retention_ms: Option<u64>,
-    /// It is a reactive function: begun by who reads it, and it takes no messages.
+    /// Whether it is a reactive function, which its readers start and which accepts no messages.
     pub reactive: bool,
-    /// Its instances are found by labels.
+    /// Whether its instances have labels.
     pub labelled: bool,
 }
 
 impl WorkerFacts {
-    /// Whether the next run begins with the state of one that failed: that of a daemon does.
+    /// Returns whether the next run inherits the state of a failed one, as a daemon's does.
     #[must_use]
     pub const fn outlives_failures(&self) -> bool {
         self.daemon && self.restarts && !self.restarts_from_start
@@ -152,130 +151,132 @@ impl WorkerFacts {
 
 /// One run of a worker between two turns.
 pub trait Run: Send {
-    /// Runs one input until the worker waits again. When it traps or panics, the run is as before.
+    /// Processes one input until the worker waits again. A trap or panic leaves the run unchanged.
     fn turn(&mut self, input: Input<'_>, context: &Context<'_>) -> Ran;
 
-    /// Whether a message can be given to it now.
+    /// Returns whether the run can accept a message now.
     fn accepts_messages(&self) -> bool;
 
-    /// Whether it waits for the reply to a call.
+    /// Returns whether the run waits for the reply to this call.
     fn awaits(&self, call: CallId) -> bool;
 
-    /// What it is in the middle of.
+    /// Returns the work that the run has in progress.
     fn activity(&self) -> Activity {
         Activity::default()
     }
 
-    /// Whether it has taken the question of a call and may still answer it.
+    /// Returns whether the run has accepted this call and may still reply.
     fn holds(&self, _call: CallId) -> bool {
         false
     }
 
-    /// The questions of other workers that it has taken and not answered, with who asked.
+    /// Returns the calls from other workers that the run has accepted but not answered, with their callers.
     fn unanswered(&self) -> Vec<(CallId, Target)> {
         Vec::new()
     }
 
-    /// The calls of services whose replies it waits for, or waited for when it ended, with the services.
+    /// Returns the service calls that the run waits for, or waited for when it ended, with their services.
     fn requests(&self) -> Vec<(CallId, Target)> {
         Vec::new()
     }
 
-    /// The side effects that would be left in doubt if it ended now without a turn.
+    /// Returns the side effects that would be left unresolved if the run ended now without a turn.
     fn abandoned(&self) -> Vec<String> {
         Vec::new()
     }
 
-    /// Whether cancelling it would start undos.
+    /// Returns whether cancelling the run would start undos.
     fn has_work_to_undo(&self) -> bool {
         false
     }
 
-    /// Its bytes.
+    /// Encodes the run.
     fn snapshot(&self) -> Bytes;
 
-    /// A copy, to go back to after a failure whose effects stand.
+    /// Returns a copy to roll back to after a failure whose effects remain.
     fn copy(&self) -> Box<dyn Run>;
 
-    /// Goes back to `before`, but keeps what must not be used twice: counters that ids come from.
+    /// Rolls back to `before`, except for the counters that ids derive from, which must never repeat.
     fn go_back_to(&mut self, before: &dyn Run);
 
-    /// What the next run begins with when this one has failed: the values of its open states.
+    /// Returns the values of the open states, which the next run inherits after a failure.
     fn kept_states(&self) -> Vec<KeptState>;
 
-    /// What those who read a part of it are told; none where nothing of it can be read.
+    /// Returns the value that readers of `part` receive, or `None` if the run is not readable.
     fn told(&self, _part: &Part, _limits: &vm::limits::Limits) -> Option<Body> {
         None
     }
 
-    /// By what it is found after its last turn; none where its worker has no labels, or nothing that would change them. To
-    /// be asked once after each turn: what that left is in memory alone, and a run that comes from the store lacks it.
+    /// Returns the labels after the last turn, or `None` if the worker has no labels or they cannot have changed.
+    ///
+    /// Call it once after each turn: it uses data that exists only in memory, which a run restored from the store
+    /// lacks.
     fn labels(&mut self, limits: &vm::limits::Limits) -> Option<LabelsRecord>;
 
-    /// For engines to know their own runs.
+    /// Lets an engine downcast its own runs.
     fn as_any(&self) -> &dyn std::any::Any;
 }
 
-/// What makes a run take a turn.
+/// The input of a turn.
 #[derive(Clone, Copy, Debug)]
 pub enum Input<'a> {
-    /// The first of a run.
+    /// The first input of a run.
     Start {
-        /// Its configuration.
+        /// The run's configuration.
         config: &'a Body,
-        /// Where its outbox goes.
+        /// The destination of its outbox.
         outbox: Option<&'a Address>,
     },
-    /// The first of a run that has the states which the last one left.
+    /// The first input of a run that inherits the states of the previous run.
     Restart {
-        /// Its configuration.
+        /// The run's configuration.
         config: &'a Body,
-        /// Where its outbox goes.
+        /// The destination of its outbox.
         outbox: Option<&'a Address>,
-        /// As [`Run::kept_states`] gave them.
+        /// The result of [`Run::kept_states`].
         states: &'a [KeptState],
     },
     /// A message.
     Message {
-        /// What was said.
+        /// The message body.
         body: &'a Body,
-        /// The sender, where it can be answered.
+        /// The sender, if it has an address.
         from: Option<&'a Address>,
-        /// The call that waits for a reply to it.
+        /// The call that waits for a reply to this message.
         call: Option<CallId>,
     },
     /// The reply to a call.
     Reply {
-        /// Which call.
+        /// The call.
         call: CallId,
-        /// What was answered.
+        /// The reply body.
         body: &'a Body,
-        /// Who answered.
+        /// The sender of the reply.
         from: Option<&'a Address>,
     },
-    /// A timer that it set is due.
+    /// A timer has fired.
     Timer {
-        /// Its number.
+        /// The timer's number.
         timer: u64,
     },
-    /// A source has told something.
+    /// A new value from a subscribed source.
     Told {
-        /// Which subscription.
+        /// The subscription.
         watch: CallId,
-        /// What was told.
+        /// The value.
         body: &'a Body,
-        /// The step of the source that made it.
+        /// The step of the source that produced the value.
         version: u64,
         /// The source.
         from: Option<&'a Address>,
     },
-    /// The run is to end, and to undo what its sagas did.
+    /// A request to undo the run's sagas and end it.
     Cancel,
-    /// A service has told how far it has come.
+    /// A progress report from a service.
     Progress {
-        /// With which call.
+        /// The call.
         call: CallId,
-        /// How far the service has come.
+        /// The reported progress.
         body: &'a Body,
         /// The service.
         from: Option<&'a Address>,
@@ -283,8 +284,8 @@ pub enum Input<'a> {
 }
 
 impl Input<'_> {
-    /// What a recorded input gives to a run; none for an end from outside, which runs no script, and for a start
-    /// whose states are not in the record.
+    /// Converts a recorded input. Returns `None` for a step that ran no script, and for a restart whose states were not
+    /// recorded.
     #[must_use]
     pub fn of(input: &TurnInput) -> Option<Input<'_>> {
         Some(match input {
@@ -338,54 +339,54 @@ impl Input<'_> {
     }
 }
 
-/// What a turn is given besides.
+/// The context of a turn.
 #[derive(Clone, Copy, Debug)]
 pub struct Context<'a> {
     /// Shard time in milliseconds.
     pub now_ms: u64,
-    /// Chance.
+    /// The seed for the script's random numbers.
     pub seed: [u8; 16],
-    /// What it may use.
+    /// The resource limits of the turn.
     pub limits: &'a vm::limits::Limits,
-    /// The id of the input, of which keys of steps are made; none where the shard does not use them.
+    /// The input's id, from which step keys derive; `None` under semantics without step keys.
     pub input: Option<[u8; 16]>,
-    /// The version of `vm::semantics` that the shard follows.
+    /// The shard's semantics version (`vm::semantics`).
     pub semantics: u32,
 }
 
-/// What a turn did.
+/// The result of a turn.
 #[derive(Clone, Debug)]
 pub struct Ran {
-    /// How it ended.
+    /// How the turn ended.
     pub end: End,
-    /// What it wants done, in order. Empty after a trap.
+    /// The effects, in order. Empty after a trap.
     pub effects: Vec<Effect>,
-    /// Whether its wait did not want the message.
+    /// Whether the message matched no wait and was dropped.
     pub dropped: bool,
-    /// Whether the reply came after its call had ended.
+    /// Whether the reply arrived after its call had ended.
     pub late: bool,
-    /// Whether messages that it did not want yet may be wanted now, or are to be dropped.
+    /// Whether deferred mailbox messages must be offered again, to be accepted or dropped.
     pub offers_again: bool,
     /// Lines of `console.log`.
     pub console: Vec<String>,
-    /// Instructions that it took.
+    /// Instructions executed.
     pub instructions: u64,
-    /// What history records of it besides.
+    /// Additional data for history.
     pub remarks: Remarks,
 }
 
-/// What history records of a turn besides its effects and its console.
+/// The data that history records for a turn, in addition to its effects and console output.
 #[derive(Clone, Debug, Default)]
 pub struct Remarks {
-    /// The side effects that it has left in doubt.
+    /// The side effects that the turn left unresolved.
     pub unresolved: Vec<String>,
-    /// Whether semantics before version 4 would have left another state.
+    /// Whether semantics before version 4 would have produced a different state.
     pub needs_fourth: bool,
 }
 
 impl Remarks {
-    /// The hash that history stores for a turn with these effects. It differs if only the newer semantics give the
-    /// turn's state, so that a replay, which tries the versions in turn, finds the right one.
+    /// Returns the effects hash to store in history. The hash is altered if only the newer semantics produce the turn's
+    /// state, so that a replay, which tries each version, picks the right one.
     pub(crate) const fn mark(&self, mut effects_hash: [u8; 16]) -> [u8; 16] {
         effects_hash[0] ^= self.needs_fourth as u8;
         effects_hash
@@ -393,7 +394,7 @@ impl Remarks {
 }
 
 impl Ran {
-    /// A turn that failed before it did anything.
+    /// Returns the result of a turn that failed before it had any effect.
     pub(crate) fn trapped(failure: Failure) -> Ran {
         Ran {
             end: End::Trapped(failure.into()),
@@ -408,12 +409,12 @@ impl Ran {
     }
 }
 
-/// Why a turn failed.
+/// The error of a failed turn.
 #[derive(Clone, Debug)]
 pub struct Thrown {
-    /// As it is kept.
+    /// The error as stored.
     pub failure: Failure,
-    /// What `fail` was given, or what was thrown, for other workers. Clients get the JSON in `failure`.
+    /// The value passed to `fail` or thrown, for other workers. Clients get the JSON in `failure`.
     pub value: Option<vm::Data>,
 }
 
@@ -427,23 +428,23 @@ impl From<Failure> for Thrown {
 /// How a turn ended.
 #[derive(Clone, Debug)]
 pub enum End {
-    /// It waits for its next input.
+    /// The run waits for its next input.
     Waiting,
-    /// The run is over.
+    /// The run completed with this result.
     Completed(Body),
-    /// The run failed by `fail`; what the turn did stands.
+    /// The run called `fail`. The turn's effects remain.
     Failed(Thrown),
-    /// A script error: the turn is undone.
+    /// The script threw an error. The turn is rolled back.
     Trapped(Thrown),
-    /// It ended itself.
+    /// The run killed itself.
     KilledSelf,
-    /// It does not want the message yet: nothing has changed, and the mailbox keeps the message until a
-    /// turn says that messages are to be offered again.
+    /// The run deferred the message. Nothing changed, and the message stays in the mailbox until a later turn asks for
+    /// messages to be offered again.
     Kept,
 }
 
 impl End {
-    /// Cuts the text of a failure that is longer than what is kept.
+    /// Truncates the failure message to the stored maximum.
     pub(crate) fn bound_text(&mut self) {
         if let End::Failed(thrown) | End::Trapped(thrown) = self {
             bound_text(&mut thrown.failure.message);
@@ -451,90 +452,90 @@ impl End {
     }
 }
 
-/// Cuts what a script failed with where it is longer than what is kept: the store takes no value of any length.
+/// Truncates a failure message, because the store limits the size of values.
 fn bound_text(text: &mut String) {
     text.truncate(text.floor_char_boundary(FAILURE_TEXT_BYTES_MAX));
 }
 
-/// What a turn wants done. Addresses are in the namespace of the worker.
+/// An effect of a turn. Addresses are in the worker's namespace.
 #[derive(Clone, Debug)]
 pub enum Effect {
-    /// A message; without a target, to the worker's outbox.
+    /// Sends a message.
     Send {
-        /// Who it is for.
+        /// The recipient; `None` for the worker's outbox.
         to: Option<Target>,
-        /// What is said.
+        /// The message body.
         body: Body,
-        /// Whether it asks for a reply, or is one.
+        /// The kind of message, such as a call or a reply.
         intent: Intent,
     },
-    /// A child.
+    /// Spawns a child.
     Spawn {
-        /// Its address.
+        /// The child's address.
         child: Target,
-        /// Which worker of the program.
+        /// The child's worker, in the same program.
         worker: String,
         /// Its configuration.
         config: Body,
-        /// Where its outbox goes.
+        /// The destination of its outbox.
         outbox: Option<Target>,
-        /// Whether its end is told to the parent.
+        /// Whether the parent is notified when the child ends.
         watch: bool,
-        /// The call of the parent whose reply its end is.
+        /// The parent's call that receives the child's result as its reply.
         call: Option<CallId>,
     },
-    /// An end.
+    /// Kills an instance.
     Kill {
-        /// The worker that is meant.
+        /// The instance.
         target: Target,
     },
-    /// An end after which nothing is left that a saga did.
+    /// Cancels an instance, which undoes its sagas first.
     Cancel {
-        /// The worker that is meant.
+        /// The instance.
         target: Target,
-        /// How long it may take, in milliseconds.
+        /// The time limit for the undos, in milliseconds.
         within_ms: Option<u64>,
     },
-    /// Give the run this timer at a time.
+    /// Sets a timer.
     SetTimer {
-        /// Its number.
+        /// The timer's number.
         timer: u64,
-        /// When, in milliseconds.
+        /// The due time, in milliseconds.
         at_ms: u64,
     },
-    /// A timer is not needed any more.
+    /// Cancels a timer.
     CancelTimer {
-        /// Its number.
+        /// The timer's number.
         timer: u64,
     },
-    /// Give the run what a source is, now and whenever it changes.
+    /// Subscribes to the current value of a source and to its changes.
     Subscribe {
-        /// The number within the run.
+        /// The subscription's number within the run.
         watch: u64,
         /// The source.
         to: Target,
-        /// What of it is read.
+        /// The part of the source to read.
         request: Body,
     },
-    /// A subscription is not needed any more.
+    /// Ends a subscription.
     Unsubscribe {
-        /// The number within the run.
+        /// The subscription's number within the run.
         watch: u64,
     },
-    /// The reply to the client of a message.
+    /// Replies to the client that sent a message.
     Respond {
         /// The message.
         to: MessageId,
-        /// What is said.
+        /// The reply body.
         body: Body,
     },
 }
 
-/// A name and perhaps a key, as a script knows them.
+/// An address as a script sees it: a name and an optional key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {
-    /// Worker or service.
+    /// The worker or service.
     pub name: String,
-    /// Instance.
+    /// The instance key.
     pub key: Option<String>,
 }

@@ -1,7 +1,4 @@
-//! What enters the log of a group, and what comes of it.
-//!
-//! Before it: gateways and leaders. After it: `shard`, which applies it, and the leader's driver, which carries out actions.
-//! Guarantees: formats that all replicas read alike. Leaves to others: what a command does.
+//! The commands in a group's log, and the outcomes and actions that result from applying them.
 
 pub mod action;
 pub mod agreement;

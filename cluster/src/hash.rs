@@ -1,19 +1,16 @@
-//! Hashes of what replicas compare and of where addresses live: fast ones, of the same bits everywhere.
+//! Fast, portable hashes for comparing replicas and placing addresses.
 //!
-//! Before it: everything that chains records or spreads addresses. After it: the state's hash, histories,
-//! the shard map. Guarantees: equal bytes give equal hashes on every platform and in every version of the
-//! formats; different bytes give different ones up to chance (128 bits). Leaves to others: resisting
-//! somebody who looks for two contents of one hash: names of programs and keys of clients are BLAKE3.
+//! The values are the same on every platform and in every format version. They do not resist deliberate collisions, so
+//! program ids and clients' idempotency keys use BLAKE3 instead.
 
 use transport::{Address, Namespace};
 use xxhash_rust::xxh3::{Xxh3, xxh3_64_with_seed, xxh3_128};
 
-/// The hash of a record.
 pub(crate) fn record(bytes: &[u8]) -> u128 {
     xxh3_128(bytes)
 }
 
-/// The next link of a chain of hashes.
+/// Extends a hash chain.
 pub(crate) fn linked(chain: &[u8; 16], what: u8, bytes: &[u8]) -> [u8; 16] {
     let mut link = [0; 33];
     link[..16].copy_from_slice(chain);
@@ -22,20 +19,20 @@ pub(crate) fn linked(chain: &[u8; 16], what: u8, bytes: &[u8]) -> [u8; 16] {
     xxh3_128(&link).to_le_bytes()
 }
 
-/// By which an instance is found in memory. Nothing else may hold it.
+/// Hashes an address for in-memory lookup. The value must never be stored.
 pub(crate) fn address(address: &Address) -> u64 {
     let name = name(address.namespace(), address.name());
     xxh3_64_with_seed(address.key().unwrap_or("").as_bytes(), name)
 }
 
-/// Where a key lives, whoever's it is.
+/// Hashes an instance key for placement, independently of its worker.
 pub(crate) fn key(namespace: &Namespace, key: &str) -> u64 {
     xxh3_64_with_seed(key.as_bytes(), within(namespace))
 }
 
-/// Where a name is at home.
+/// Hashes a name to find its home shard.
 pub(crate) fn name(namespace: &Namespace, name: &str) -> u64 {
-    // A turn of the seed, so that a name is not at home where a key of that text lives.
+    // Invert the seed, so that a name and an equal key are placed independently.
     xxh3_64_with_seed(name.as_bytes(), !within(namespace))
 }
 
@@ -43,7 +40,7 @@ fn within(namespace: &Namespace) -> u64 {
     xxh3_64_with_seed(namespace.as_str().as_bytes(), 0)
 }
 
-/// A hash over parts, each behind a tag and its length.
+/// A hasher for a sequence of tagged, length-prefixed parts.
 pub(crate) struct Parts(Xxh3);
 
 impl Parts {
@@ -67,7 +64,7 @@ impl Parts {
 mod tests {
     use super::*;
 
-    /// Logs, stores and shard maps hold these: another value needs another version of the formats.
+    /// Logs, stores and shard maps depend on these values. Changing one requires a new format version.
     #[test]
     fn hashes_stay_as_they_are() {
         let mut parts = Parts::new();

@@ -1,9 +1,7 @@
-//! Under which keys a group's records stand in its store, and how records are encoded.
+//! Defines the store keys of a group's records, and the encoding of records.
 //!
-//! Before it: `shard/`, `system/` and `query`. After it: the store, which sees only bytes.
-//! Guarantees: a family is one first byte; numbers are big end first, so that order of bytes is
-//! order of numbers; texts are escaped, so that no text runs into the next part.
-//! Leaves to others: what is kept.
+//! The first byte of a key identifies its family. Numbers are big-endian, so byte order equals numeric order. Strings
+//! are escaped and terminated, so they never run into the next part.
 
 mod reading;
 
@@ -23,7 +21,7 @@ use crate::store::VALUE_BYTES_MAX;
 pub use reading::QueryError;
 pub(crate) use reading::{decode, number_of, step};
 
-/// First byte of the keys that the raft adapter keeps in the same units: applied id, membership.
+/// The first byte of the raft adapter's own keys (applied id, membership), which share units with the state.
 pub const ADAPTER_PREFIX: u8 = 0;
 
 pub(crate) const META: u8 = b'M';
@@ -91,18 +89,19 @@ pub(crate) const SYSTEM_PROGRAM: u8 = b'C';
 pub(crate) const SYSTEM_NAME: u8 = b'D';
 pub(crate) const SYSTEM_REPLICAS: u8 = b'E';
 
-/// A record behind a version byte.
+/// Encodes a record with a version byte.
 pub(crate) fn encode_record<T: Serialize + ?Sized>(record: &T) -> Bytes {
     codec::encode(record, usize::MAX).expect("records hold only types that postcard can write")
 }
 
-/// Reads what [`encode_record`] wrote, however large: the branches of an instance may hold a large message each.
+/// Decodes the output of [`encode_record`] without a size limit, because each branch of an instance may hold a large
+/// message.
 pub(crate) fn decode_record<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
     codec::decode(bytes, usize::MAX)
 }
 
-/// A step of history, and behind it how much later than its input it was taken, where that is known. The input of such a
-/// step does not say that a client asked ([`TurnInput::leave_client_out`](crate::record::TurnInput::leave_client_out)).
+/// Encodes a history step, followed by the delay between its input and its execution if that is known. Such a step
+/// omits the client's call id ([`TurnInput::leave_client_out`](crate::record::TurnInput::leave_client_out)).
 pub(crate) fn encode_step(step: &HistoryRecord, taken: Option<HybridTime>) -> Bytes {
     match taken {
         Some(taken) => {
@@ -113,7 +112,7 @@ pub(crate) fn encode_step(step: &HistoryRecord, taken: Option<HybridTime>) -> By
     }
 }
 
-/// Reads what [`encode_step`] wrote.
+/// Decodes the output of [`encode_step`].
 pub(crate) fn decode_step(
     bytes: &[u8],
 ) -> Result<(HistoryRecord, Option<HybridTime>), DecodeError> {
@@ -128,7 +127,7 @@ pub(crate) fn decode_step(
     Ok((step, Some(HybridTime::from_packed(taken))))
 }
 
-/// Puts together one key.
+/// A key builder.
 struct Key(Vec<u8>);
 
 impl Key {
@@ -153,8 +152,8 @@ impl Key {
         self
     }
 
-    /// A zero byte becomes `00 ff`; the text ends with `00 01`, which is below any other text that
-    /// begins with it.
+    /// Appends a string. A zero byte becomes `00 ff`, and the terminator `00 01` sorts before any longer string with
+    /// this prefix.
     fn text(mut self, text: &str) -> Key {
         for byte in text.bytes() {
             self.0.push(byte);
@@ -166,7 +165,7 @@ impl Key {
         self
     }
 
-    /// The default namespace is the empty text, which no other is.
+    /// Appends a namespace. The default namespace is encoded as the empty string.
     fn namespace(self, namespace: &Namespace) -> Key {
         match *namespace == Namespace::default() {
             true => self.text(""),
@@ -191,18 +190,18 @@ pub(crate) fn name(namespace: &Namespace, name: &str) -> Vec<u8> {
     Key::new(NAME).namespace(namespace).text(name).0
 }
 
-/// The limits of turns that hold from a time on.
+/// The key of the turn limits in effect from a given time.
 pub(crate) fn limits_since(at_ms: u64) -> Vec<u8> {
     Key::new(LIMITS_SINCE).number(at_ms).0
 }
 
-/// The program that serves a name from a time on.
+/// The key of the program that serves a name from a given time.
 pub(crate) fn serving_since(name: &Address, at: HybridTime) -> Vec<u8> {
     let key = Key::new(SERVING_SINCE).address(&name.without_key());
     key.number(at.packed()).0
 }
 
-/// The record of an instance; without a key, the prefix of all instances of that name.
+/// The key of an instance record. For a bare name, the prefix of all its instances.
 pub(crate) fn instance(address: &Address) -> Vec<u8> {
     Key::new(INSTANCE).address(address).0
 }
@@ -212,7 +211,7 @@ pub(crate) fn instances_of(namespace: &Namespace) -> Vec<u8> {
     Key::new(INSTANCE).namespace(namespace).0
 }
 
-/// How many instances of a name do what.
+/// The key of a name's instance counts.
 pub(crate) fn census(address: &Address) -> Vec<u8> {
     let key = Key(censuses_of(address.namespace()));
     key.text(address.name()).0
@@ -223,34 +222,34 @@ pub(crate) fn censuses_of(namespace: &Namespace) -> Vec<u8> {
     Key(censuses()).namespace(namespace).0
 }
 
-/// The prefix of the counts of all names.
+/// The prefix of all instance counts.
 pub(crate) fn censuses() -> Vec<u8> {
     Key::new(CENSUS).bytes(&[0]).0
 }
 
-/// The key behind the counts of all names. No instance does what has the number 0.
+/// The end of the range of instance counts. No status has the number 0.
 pub(crate) fn censuses_end() -> Vec<u8> {
     Key::new(CENSUS).bytes(&[1]).0
 }
 
-/// How many messages wait for the instances of a name.
+/// The key of the number of mailbox messages for a name.
 pub(crate) fn backlog(address: &Address) -> Vec<u8> {
     let key = Key(backlogs()).namespace(address.namespace());
     key.text(address.name()).0
 }
 
-/// The prefix of all of them. No instance does what has that number.
+/// The prefix of all mailbox counts. No status has this number.
 pub(crate) fn backlogs() -> Vec<u8> {
     Key::new(CENSUS).bytes(&[u8::MAX]).0
 }
 
-/// An instance that does this; without a key, the prefix of all of that name.
+/// The index key of an instance with this status. For a bare name, the prefix of all such instances.
 pub(crate) fn standing(standing: Standing, address: &Address) -> Vec<u8> {
     let key = Key::new(CENSUS).bytes(&[standing as u8]);
     key.address(address).0
 }
 
-/// The prefix of all instances of a namespace that do this.
+/// The index prefix of a namespace's instances with this status.
 pub(crate) fn standing_in(standing: Standing, namespace: &Namespace) -> Vec<u8> {
     let key = Key::new(CENSUS).bytes(&[standing as u8]);
     key.namespace(namespace).0
@@ -266,17 +265,17 @@ pub(crate) fn reply(message: MessageId) -> Vec<u8> {
     Key::new(REPLY).bytes(&message.0).0
 }
 
-/// The call whose reply the end of an instance is.
+/// The key of the call that receives an instance's result.
 pub(crate) fn caller(slot: u64) -> Vec<u8> {
     Key::new(CALLER).number(slot).0
 }
 
-/// What a gate counts for a group of keys.
+/// The key of a limiter's state for one key group.
 pub(crate) fn gate(address: &Address, group: u64) -> Vec<u8> {
     Key::new(GATE).address(address).number(group).0
 }
 
-/// A run that waits at a gate.
+/// The key of a run queued at a limiter.
 pub(crate) fn at_gate(address: &Address, group: u64, number: u64) -> Vec<u8> {
     let key = Key::new(AT_GATE).address(address);
     key.number(group).number(number).0
@@ -292,7 +291,7 @@ pub(crate) fn slot_holder(run: &[u8; 16]) -> Vec<u8> {
     Key::new(SLOT_HOLDER).bytes(run).0
 }
 
-/// A run of a schedule that waits until the runs of earlier times are queued at their limit.
+/// The key of a scheduled run that waits until the runs of earlier times are queued at their limiter.
 pub(crate) fn due_run(run: &Address, time_ms: u64) -> Vec<u8> {
     let key = Key::new(DUE_RUN).address(&run.without_key());
     key.number(time_ms).0
@@ -309,23 +308,23 @@ pub(crate) fn reply_index(slot: u64, time_ms: u64, message: MessageId) -> Vec<u8
     key.bytes(&message.0).0
 }
 
-/// At which gate the run of an instance has asked for a place.
+/// The key of a run's request for a limiter slot.
 pub(crate) fn place(slot: u64) -> Vec<u8> {
     Key::new(PLACE).number(slot).0
 }
 
-/// A run that the schedule of its name has started for a time, and that works.
+/// The key of an active run that a schedule started.
 pub(crate) fn scheduled(run: &Address, time_ms: u64) -> Vec<u8> {
     let key = Key::new(SCHEDULED).address(&run.without_key());
     key.number(time_ms).0
 }
 
-/// That the times of the schedule of a name start no runs.
+/// The key that marks a schedule as paused.
 pub(crate) fn paused_schedule(name: &Address) -> Vec<u8> {
     Key::new(PAUSED_SCHEDULE).address(&name.without_key()).0
 }
 
-/// The secret with which a shard makes the tokens of answers that are posted.
+/// The key of the secret from which the shard derives webhook tokens.
 pub(crate) fn answers() -> Vec<u8> {
     Key::new(ANSWERS).0
 }
@@ -398,7 +397,7 @@ pub(crate) fn idempotency_expiry(at_ms: u64, scope: &[u8; 32]) -> Vec<u8> {
     Key::new(IDEMPOTENCY_EXPIRY).number(at_ms).bytes(scope).0
 }
 
-/// A timer: due time, whose (`kind` and a number), which.
+/// The key of a timer: due time, owner (`kind` and `slot`), and number.
 pub(crate) fn timer(due_ms: u64, kind: u8, slot: u64, timer: u64) -> Vec<u8> {
     let key = Key::new(TIMER).number(due_ms).bytes(&[kind]);
     key.number(slot).number(timer).0
@@ -412,7 +411,7 @@ pub(crate) fn message(id: MessageId) -> Vec<u8> {
     Key::new(MESSAGE).bytes(&id.0).0
 }
 
-/// Which record of a message that is no step was made as number `number`.
+/// The key that orders a message record outside history by its age.
 pub(crate) fn message_age(number: u64) -> Vec<u8> {
     Key::new(MESSAGE_AGE).number(number).0
 }
@@ -438,7 +437,7 @@ pub(crate) fn service_item(slot: u64, number: u64) -> Vec<u8> {
     Key::new(SERVICE_ITEM).number(slot).number(number).0
 }
 
-/// What is known of the requests to one service.
+/// The key of a service's dispatcher record.
 pub(crate) fn dispatcher(service: &Address) -> Vec<u8> {
     Key::new(DISPATCHER).address(service).0
 }
@@ -448,33 +447,33 @@ pub(crate) fn request(id: MessageId) -> Vec<u8> {
     Key::new(REQUEST).bytes(&id.0).0
 }
 
-/// Whose number a place in the index of requests is.
+/// A section of the request index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(crate) enum RequestOrder {
-    /// Requests that may be made, in the order in which they are.
+    /// Requests that may be sent, in sending order.
     Ready = 1,
     /// Requests that wait for a time, by that time.
     Timed = 2,
-    /// Requests that wait for one of the same sender, by sender.
+    /// Requests that wait for an earlier request of the same sender, by sender.
     Held = 3,
-    /// For each sender, the request that the others wait for.
+    /// For each sender, the request that blocks the others.
     Holder = 4,
 }
 
-/// The prefix of one order of a service's requests.
+/// The prefix of one section of a service's request index.
 pub(crate) fn requests(slot: u64, order: RequestOrder) -> Vec<u8> {
     let key = Key::new(REQUEST_INDEX).number(slot);
     key.bytes(&[order as u8]).0
 }
 
-/// The key behind one order of a service's requests.
+/// The end of one section of a service's request index.
 pub(crate) fn requests_end(slot: u64, order: RequestOrder) -> Vec<u8> {
     let key = Key::new(REQUEST_INDEX).number(slot);
     key.bytes(&[order as u8 + 1]).0
 }
 
-/// A request that may be made.
+/// The index key of a request that may be sent.
 pub(crate) fn request_ready(slot: u64, number: u64) -> Vec<u8> {
     Key(requests(slot, RequestOrder::Ready)).number(number).0
 }
@@ -490,7 +489,7 @@ pub(crate) fn requests_held(slot: u64, sender: &Address) -> Vec<u8> {
     Key(requests(slot, RequestOrder::Held)).address(sender).0
 }
 
-/// One of them.
+/// The index key of a request that waits for an earlier one of its sender.
 pub(crate) fn request_held(slot: u64, sender: &Address, number: u64) -> Vec<u8> {
     Key(requests_held(slot, sender)).number(number).0
 }
@@ -516,7 +515,7 @@ pub(crate) fn call_error(call: &vm::CallId) -> Vec<u8> {
     Key(request_of_call(call)).bytes(&[2]).0
 }
 
-/// A part of an instance that is read: 0 for what was told last, else a reader.
+/// The key of an observed part of an instance (number 0) or of one of its readers.
 pub(crate) fn watched(source: &Address, part: &Part, number: u64) -> Vec<u8> {
     let key = Key::new(WATCHED).address(source);
     let key = match part {

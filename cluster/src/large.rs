@@ -1,22 +1,17 @@
-//! Records that may be larger than one value of the store: instances with much state.
-//!
-//! Before it: instances that are written or read. After it: the store's values.
-//! Guarantees: what was put is read back whole; a record that fits is one value under its key.
-//! Leaves to others: bounding how large a record can get (the machine's limits).
+//! Splits records that exceed the store's value size, such as instances with large state, into pieces.
 
 use bytes::{BufMut, Bytes, BytesMut};
 
 use crate::keys::{self, QueryError};
 use crate::store::{StateRead, StateStore};
 
-/// First byte of a value that only says how many pieces there are. Records begin with a version.
+/// The first byte of a value that holds only a piece count. Records start with a version byte instead.
 const IN_PIECES: u8 = 0xff;
 
-/// Bytes of one piece: half of what the store takes.
+/// The size of one piece: half of the store's value limit.
 pub(crate) const PIECE_BYTES: usize = crate::store::VALUE_BYTES_MAX / 2;
 
-/// Writes a record that was in `pieces_before` pieces (0 for one value). Returns how many it is in
-/// now.
+/// Writes a record that previously had `pieces_before` pieces (0 for a single value), and returns the new piece count.
 pub(crate) fn put(
     store: &mut dyn StateStore,
     key: &[u8],
@@ -47,7 +42,7 @@ pub(crate) fn put(
     pieces
 }
 
-/// Reads a record, and says in how many pieces it is.
+/// Reads a record and its piece count.
 pub(crate) fn get(store: &dyn StateRead, key: &[u8]) -> Result<Option<(Bytes, u32)>, QueryError> {
     match store.get(key)? {
         Some(value) => whole(store, key, value).map(Some),
@@ -55,7 +50,7 @@ pub(crate) fn get(store: &dyn StateRead, key: &[u8]) -> Result<Option<(Bytes, u3
     }
 }
 
-/// The whole of a record whose value is known.
+/// Reassembles a record from the value stored under its key.
 pub(crate) fn whole(
     store: &dyn StateRead,
     key: &[u8],
@@ -72,14 +67,14 @@ pub(crate) fn whole(
         let part = store.get(&keys::piece(key, piece))?;
         let part = part.ok_or_else(|| QueryError::Corrupt {
             key: key.to_vec(),
-            reason: format!("piece {piece} of {pieces} is not there"),
+            reason: format!("piece {piece} of {pieces} is missing"),
         })?;
         record.extend_from_slice(&part);
     }
     Ok((record.freeze(), pieces))
 }
 
-/// Removes a record that is in `pieces` pieces.
+/// Deletes a record and its pieces.
 pub(crate) fn delete(store: &mut dyn StateStore, key: &[u8], pieces: u32) {
     store.delete(key);
     for piece in 0..pieces {

@@ -1,9 +1,8 @@
-//! The deterministic core of a group: commands in, state and actions out.
+//! The deterministic state machines of shards and of the system group.
 //!
-//! Before it on a message's way: a raft group, which gives committed entries. After it: the leader's
-//! driver, which carries out actions. Guarantees: no clock, entropy, threads, files or network; the
-//! same entries give the same state, outcomes and actions everywhere.
-//! Leaves to others: consensus and durability (`cluster-raft`, `cluster-store`), doors (`node`).
+//! They take committed entries and produce state, outcomes, and actions for the leader. The crate uses no clock,
+//! randomness, threads, files or network, so the same entries give the same results on every replica. Consensus and
+//! durability are in `cluster-raft` and `cluster-store`.
 
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used))]

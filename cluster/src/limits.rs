@@ -1,71 +1,68 @@
-//! Every limit of the crate: name, unit, default and reason.
+//! The limits of this crate, with their units, defaults and reasons.
 //!
-//! [`ShardLimits`] bear on what a turn or a command results in, so they are part of a shard's state
-//! and change only by a `Configure` in its log. The constants below it only bound encodings and
-//! caches; they never decide an outcome that two replicas could see differently.
+//! [`ShardLimits`] affect the results of turns and commands, so they are part of a shard's state and change only
+//! through a logged `Configure`. The constants bound encodings and caches, and are the same on every replica.
 
 use serde::{Deserialize, Serialize};
 
-/// Limits that are part of a shard's state. Changed by `Command::Configure` alone.
+/// Limits that are part of a shard's state. Only `Command::Configure` changes them.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ShardLimits {
-    /// What a turn and a worker may use: instructions, bytes, depth, messages in its mailbox.
-    /// Defaults are the machine's own.
+    /// The limits of a turn and a worker: instructions, bytes, depth and mailbox size. The defaults are the VM's.
     pub turn: vm::limits::Limits,
     /// Instructions that one command may spend on turns before the rest waits for the next command.
     /// 5 million keep one command under about a tenth of a second.
     pub command_instructions: u64,
-    /// Instructions that every queued delivery is charged beyond what it executes, so that a
-    /// flood of empty turns is bounded as well.
+    /// Instructions charged for each delivery in addition to those it executes, so that a flood of empty turns is also
+    /// bounded.
     pub delivery_instructions: u64,
-    /// Deliveries in the run queue beyond which the door answers `429`. 100,000 is about a second.
+    /// The run queue length above which the gateway responds with `429`. 100,000 is about a second of work.
     pub queue_soft: u64,
-    /// Messages in one mailbox beyond which the door answers `429`.
+    /// The mailbox length at which the gateway responds with `429`.
     pub mailbox_soft: u64,
-    /// Causes in a row, without anything from outside, after which a message is refused: a chain
-    /// that long is a loop that would never end by itself.
+    /// The maximum length of a chain of messages without external input. A longer chain is treated as an endless loop.
     pub chain_hops: u32,
-    /// Door messages of one node that a shard remembers. Wider than what a node keeps in flight.
+    /// The number of requests per gateway that a shard remembers for deduplication. It exceeds the number that a node
+    /// has in flight.
     pub door_window: u64,
     /// How long an idempotency key is remembered, in milliseconds of shard time: a day.
     pub idempotency_ms: u64,
-    /// Emitted values that an instance keeps for those who follow its output.
+    /// The number of output values that an instance retains.
     pub output_count: u64,
-    /// Age at which an emitted value is forgotten, in milliseconds: a week.
+    /// How long an output value is retained, in milliseconds: a week.
     pub output_age_ms: u64,
-    /// Steps of history that an instance keeps.
+    /// The number of history steps that an instance retains.
     pub history_steps: u64,
-    /// Records of messages that are no step of an instance: sent on by the home of a name, waiting, emitted,
-    /// for a service, late, given up. The oldest goes first.
+    /// The number of records for messages that are not history steps: routed, queued, emitted, sent to a service, late
+    /// or abandoned. The oldest is removed first.
     pub message_records: u64,
     /// How long such a record is kept, in milliseconds.
     pub message_ms: u64,
-    /// How long an ended run is kept, in milliseconds, where its `retention` says nothing: a week.
+    /// How long an ended run without the `retention` option is retained, in milliseconds: a week.
     pub ended_ms: u64,
-    /// How long an instance that is no daemon may receive nothing before it ends, in milliseconds, where its
-    /// `idle` says nothing; none: for ever, because a run that waits for a month is what this is for.
+    /// The idle timeout for non-daemon instances without the `idle` option, in milliseconds. The default is `None`,
+    /// because runs may legitimately wait for months.
     pub idle_ms: Option<u64>,
-    /// How late a time of a schedule may be taken before it counts as missed, in milliseconds: a minute,
-    /// longer than an election and a restart take.
+    /// How late a scheduled run may start before its time counts as missed, in milliseconds: a minute, which covers an
+    /// election or a restart.
     pub schedule_grace_ms: u64,
-    /// Dead letters that a shard keeps; the oldest goes first.
+    /// The number of dead letters that a shard retains. The oldest is removed first.
     pub dead_letters: u64,
-    /// How long a message for an external service is sent again, in milliseconds: a day.
+    /// How long a message to an external service is retried, in milliseconds: a day.
     pub service_time_to_live_ms: u64,
-    /// Messages to one external service that wait for their acknowledgement at a time.
+    /// The initial number of concurrent requests to one service.
     pub service_window: u64,
-    /// Messages that wait for one external service; more become dead letters.
+    /// The number of messages queued for one service. Further messages fail.
     pub service_queue: u64,
-    /// First pause before a message is sent to a silent service again, in milliseconds.
+    /// The first backoff before a service request is retried, in milliseconds.
     pub service_backoff_min_ms: u64,
-    /// Longest such pause, in milliseconds. It doubles from the first.
+    /// The maximum backoff, in milliseconds. The backoff doubles until it reaches this value.
     pub service_backoff_max_ms: u64,
-    /// Readers of one source: subscriptions to the states of one instance, or to one result. All are told
-    /// within one turn.
+    /// The number of subscriptions to the states or the result of one instance. All are notified within one turn.
     pub source_readers: u64,
     /// How long a reactive function runs without a reader, in milliseconds of shard time: a minute.
     pub unread_ms: u64,
-    /// Timers that one command fires; the rest is due at once again.
+    /// The number of timers that one command fires. The remaining ones fire in the next command.
     pub timers_per_command: u64,
 }
 
@@ -73,10 +70,11 @@ pub struct ShardLimits {
 /// The leader logs this value (`Command::Share`), so changing it needs no new semantics version.
 pub const SHARE_INSTRUCTIONS: u64 = 100_000;
 
-/// Steps of an instance after which what its run is may be kept as a frame: a replay from one takes a few milliseconds.
+/// The minimum number of steps between two frames (snapshots in history). A replay of this many steps takes a few
+/// milliseconds.
 pub const FRAME_EVERY: u64 = 256;
 
-/// The largest run that is kept as a frame. Past states of larger ones are computed from their start.
+/// The maximum size of a frame. Past states of larger runs are replayed from their start.
 pub const FRAME_BYTES_MAX: usize = 256 << 10;
 
 impl Default for ShardLimits {
@@ -112,78 +110,76 @@ impl Default for ShardLimits {
     }
 }
 
-/// Requests to one external service that may be under way at a time once it has answered as many.
+/// The maximum concurrency that the window of one service can grow to.
 pub const SERVICE_ROOM_MAX: u64 = 256;
 
-/// Bytes of one encoded entry (20 MiB): a start with a configuration and a message, both of the largest
-/// kind. Proposers batch far below it, and keep what is large beside the log.
+/// The maximum size of an encoded entry (20 MiB), which fits a start with the largest configuration and message.
+/// Proposers use much smaller batches, and store large payloads beside the log.
 pub const ENTRY_BYTES_MAX: usize = 20 * 1024 * 1024;
 
-/// Commands in one entry.
+/// The maximum number of commands in one entry.
 pub const ENTRY_COMMANDS_MAX: usize = 4096;
 
-/// Bytes of a key of the state store: one less than a length of 16 bits can say, which is what
-/// engines store, so that a store can keep a key to itself without refusing one.
+/// The maximum size of a store key. Storage engines use 16-bit lengths, and the largest length is reserved for a
+/// store's internal keys.
 pub const KEY_BYTES_MAX: usize = u16::MAX as usize - 1;
 
-/// Bytes of a value of the state store (16 MiB): far above any worker's snapshot, far below what an
-/// engine's 32-bit lengths can say.
+/// The maximum size of a store value (16 MiB), far below the 32-bit lengths of storage engines.
 pub const VALUE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// Bytes of an idempotency key.
+/// The maximum size of an idempotency key.
 pub const IDEMPOTENCY_KEY_BYTES_MAX: usize = 256;
 
-/// Bytes of parcels that one batch of a channel carries, unless its first alone has more: half of
-/// what the bus takes in one message, with room for headers.
+/// The maximum size of a channel batch, unless its first parcel is larger: half of a bus message, to leave space for
+/// headers.
 pub const CHANNEL_BATCH_BYTES: usize = 512 * 1024;
 
-/// Bytes of one parcel: a body with stamp and addresses. A larger one could never be logged by its target,
-/// so the message becomes a dead letter at its sender.
+/// The maximum size of a parcel: a body with its stamp and addresses. The target could never log a larger one, so it
+/// becomes a dead letter at its sender.
 pub const PARCEL_BYTES_MAX: usize = BODY_BYTES_MAX + 64 * 1024;
 
-/// Bytes of a message's body or a run's configuration as they are encoded: `message_bytes` counts a number
-/// as eight bytes, and it takes nine. The script hears of what is too large, so nothing that it sends
-/// comes near this.
+/// The maximum encoded size of a message body or a run's configuration. `message_bytes` counts eight bytes for a
+/// number, but its encoding takes nine. The VM rejects larger messages first, so scripts never reach this limit.
 pub const BODY_BYTES_MAX: usize = (MESSAGE_BYTES / 8) * 9 + 64 * 1024;
 
-/// Bytes of the text of a failure that are kept (1 MiB): more than anybody reads. A script may fail with any value, whose
-/// text can be larger than a value of the store.
+/// The maximum size of a stored failure message (1 MiB). A script can fail with any value, whose string form may exceed
+/// a store value.
 pub const FAILURE_TEXT_BYTES_MAX: usize = 1024 * 1024;
 
-/// Bytes of the input of a step that history keeps: what a value of the store takes, less the text of a failure and as much
-/// for the rest of the step.
+/// The maximum size of an input in history: a store value, minus space for a failure message and as much again for the
+/// rest of the step.
 pub const INPUT_BYTES_MAX: usize = VALUE_BYTES_MAX - 2 * FAILURE_TEXT_BYTES_MAX;
 
-/// The usual limit of a message, which this file's other bounds are made for.
+/// The default message size limit, from which the other bounds in this file derive.
 const MESSAGE_BYTES: usize = 8 * 1024 * 1024;
 
-// A batch of a channel always fits an entry, and a record with a message one value of the store.
+// A channel batch always fits into an entry, and a record with a message into one store value.
 const _: () = assert!(PARCEL_BYTES_MAX + 64 * 1024 < ENTRY_BYTES_MAX);
 const _: () = assert!(2 * BODY_BYTES_MAX + 64 * 1024 < ENTRY_BYTES_MAX);
 const _: () = assert!(PARCEL_BYTES_MAX + 1024 * 1024 < VALUE_BYTES_MAX);
 const _: () = assert!(BODY_BYTES_MAX < INPUT_BYTES_MAX);
 
-/// Parcels in one batch of a channel.
+/// The maximum number of parcels in a channel batch.
 pub const CHANNEL_BATCH_PARCELS: usize = 1024;
 
-/// Answers of replicas that one verdict on a checkpoint records: far more than a shard has.
+/// The maximum number of replica hashes in a verdict, far more than a shard has replicas.
 pub const VERDICT_REPLICAS_MAX: usize = 64;
 
-/// Bytes of memory of the instances of a shard that stay decoded, unless its node says otherwise. A
-/// cache: nothing but speed depends on it. 16 MiB: some ten thousand small workers.
+/// The default memory budget for a shard's cache of decoded instances: 16 MiB, or about ten thousand small workers. It
+/// affects only speed.
 pub const HOT_BYTES: usize = 16 << 20;
 
-/// Rows that one page of a query returns at most.
+/// The maximum number of rows in one page of a query.
 pub const PAGE_ROWS_MAX: usize = 1000;
 
-/// Bytes of rows after which a page of a query ends, unless its first alone has more (16 MiB): what a node
-/// holds of an answer, and sends to another.
+/// The size at which a query page ends, unless its first row is larger (16 MiB). It bounds the responses that a node
+/// buffers and sends.
 pub const PAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// Nodes that a cluster has at most: what the system group's state is sized for.
+/// The maximum number of nodes in a cluster.
 pub const NODES_MAX: usize = 1024;
 
-/// Shards that a cluster has at most.
+/// The maximum number of shards in a cluster.
 pub const SHARDS_MAX: u32 = 4096;
 
 #[cfg(test)]

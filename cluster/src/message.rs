@@ -1,15 +1,13 @@
-//! What travels: a message with its stamp, and the parcels that channels between shards carry.
+//! Messages, and the parcels that carry them through channels between shards.
 //!
-//! Before it: an effect of a turn, or a door. After it: the run queue of the target's shard.
-//! Guarantees: every parcel has a stamp, so each can be traced and is the same at every resend.
-//! Leaves to others: the body's meaning (`vm::Data`), numbers and resends (the channel).
+//! Every parcel has a stamp, so it can be traced and keeps its identity when it is resent.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use transport::{Address, MessageId, Stamp};
 use vm::{CallId, Intent};
 
-/// The hash that names a program.
+/// The hash that identifies a program.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ProgramId(pub [u8; 32]);
 
@@ -25,10 +23,10 @@ impl std::fmt::Debug for ProgramId {
     }
 }
 
-/// A value of the language in the encoding of `vm::Data`. Opaque to everything but a turn.
+/// A script value in the encoding of `vm::Data`. Only turns interpret it.
 ///
-/// What a turn has just sent keeps the value beside its bytes, so that a turn of the same shard
-/// need not decode it; only the bytes count.
+/// A body that a turn has just sent also caches the decoded value, so that a receiver in the same shard need not decode
+/// it. Only the bytes are compared and stored.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(from = "Bytes", into = "Bytes")]
 pub struct Body {
@@ -37,13 +35,13 @@ pub struct Body {
 }
 
 impl Body {
-    /// The body that has these bytes, which may be anything.
+    /// Wraps bytes without validating them.
     #[must_use]
     pub const fn from_bytes(bytes: Bytes) -> Body {
         Body { bytes, data: None }
     }
 
-    /// The body of a value.
+    /// Encodes a value.
     #[must_use]
     pub fn from_data(data: vm::Data) -> Body {
         Body {
@@ -52,7 +50,7 @@ impl Body {
         }
     }
 
-    /// The body of a value in fewer bytes, see [`vm::Data::encode_compact`].
+    /// Encodes a value with [`vm::Data::encode_compact`].
     #[must_use]
     pub fn compact(data: vm::Data) -> Body {
         Body {
@@ -61,17 +59,17 @@ impl Body {
         }
     }
 
-    /// Its bytes.
+    /// Returns the encoded bytes.
     #[must_use]
     pub const fn bytes(&self) -> &Bytes {
         &self.bytes
     }
 
-    /// Its value; no bytes are `undefined`.
+    /// Decodes the value. An empty body is `undefined`.
     ///
     /// # Errors
     ///
-    /// Bytes that are no value.
+    /// Fails if the bytes do not encode a value.
     pub fn data(&self) -> Result<vm::Data, vm::data::DecodeError> {
         match &self.data {
             Some(data) => Ok(data.clone()),
@@ -110,23 +108,23 @@ impl std::fmt::Debug for Body {
 /// One message for a worker, an instance or an external service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Message {
-    /// Which message, why, when.
+    /// The message's id, cause and time.
     pub stamp: Stamp,
-    /// The sender; none for a client at the door.
+    /// The sender; `None` for a client.
     pub from: Option<Address>,
-    /// The target: an instance, or a bare name, which its home shard routes on.
+    /// The target: an instance, or a bare name, which its home shard routes to an instance.
     pub to: Address,
-    /// The program that the home of the name fixed, for the run that this message may start.
+    /// The program that the name's home shard chose for the run that this message may start.
     pub program: Option<ProgramId>,
-    /// Messages in a row before it without anything from outside.
+    /// The length of the chain of messages since the last external input.
     pub hops: u32,
-    /// What is said.
+    /// The message body.
     pub body: Body,
-    /// Whether it asks for a reply, or is one.
+    /// The kind of message, such as a call or a reply.
     pub intent: Intent,
 }
 
-/// A run to be started: a spawned child, or a start without a key that its home gave one.
+/// A request to start a run: a spawned child, or a start whose key the home shard generated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Spawn {
     /// The stamp of the start, cause of the run's first turn.
@@ -135,19 +133,19 @@ pub struct Spawn {
     pub child: Address,
     /// Its program.
     pub program: ProgramId,
-    /// Which worker of the program.
+    /// The worker within the program.
     pub worker: String,
     /// Its configuration.
     pub config: Body,
-    /// Where its `outbox` goes; none: to its own output, as for a root instance.
+    /// The destination of its `outbox`; `None` for its own output, as for a root instance.
     pub outbox: Option<Address>,
-    /// Who is told when it ends.
+    /// The instance to notify when the run ends.
     pub watcher: Option<Address>,
     /// As in [`Message::hops`].
     pub hops: u32,
 }
 
-/// A child to be started whose end is the reply to a call of its parent.
+/// A request to start a child whose result is the reply to its parent's call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Called {
     /// The start. Its watcher is the parent.
@@ -156,43 +154,43 @@ pub struct Called {
     pub call: CallId,
 }
 
-/// An instance to be ended.
+/// A request to kill an instance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Kill {
     /// The stamp of the kill.
     pub stamp: Stamp,
-    /// Who ends it; none for a client at the door.
+    /// The requester; `None` for a client.
     pub from: Option<Address>,
-    /// The instance that is meant.
+    /// The instance to kill.
     pub target: Address,
 }
 
-/// An instance to be ended that undoes first what its sagas did.
+/// A request to cancel an instance, which undoes its sagas first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cancel {
-    /// Whom, by whom.
+    /// The target and the requester.
     pub kill: Kill,
-    /// How long it may take, in milliseconds; none: as long as it needs.
+    /// The time limit for the undos, in milliseconds; `None` for no limit.
     pub within_ms: Option<u64>,
 }
 
-/// What a channel carries from one shard to another.
+/// The unit that a channel carries from one shard to another.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Parcel {
     /// A message.
     Message(Message),
     /// A start.
     Spawn(Spawn),
-    /// An end.
+    /// A kill.
     Kill(Kill),
-    /// A start of a child whose end somebody waits for.
+    /// The start of a child whose result the parent waits for.
     Call(Called),
-    /// An end after which nothing is left that a saga did.
+    /// A cancellation.
     Cancel(Cancel),
 }
 
 impl Parcel {
-    /// Its stamp.
+    /// Returns the parcel's stamp.
     #[must_use]
     pub fn stamp(&self) -> &Stamp {
         match self {
@@ -204,13 +202,13 @@ impl Parcel {
         }
     }
 
-    /// Its id.
+    /// Returns the parcel's id.
     #[must_use]
     pub fn id(&self) -> MessageId {
         self.stamp().id
     }
 
-    /// Whom it is for.
+    /// Returns the recipient.
     #[must_use]
     pub fn target(&self) -> &Address {
         match self {
@@ -222,7 +220,7 @@ impl Parcel {
         }
     }
 
-    /// Its bytes, as the channel carries them.
+    /// Encodes the parcel for a channel.
     ///
     /// # Errors
     ///
@@ -231,11 +229,11 @@ impl Parcel {
         transport::codec::encode(self, crate::limits::PARCEL_BYTES_MAX)
     }
 
-    /// Reads what [`Parcel::encode`] wrote.
+    /// Decodes the output of [`Parcel::encode`].
     ///
     /// # Errors
     ///
-    /// Any bytes that are no parcel.
+    /// Fails if the bytes are not a parcel.
     pub fn decode(bytes: &[u8]) -> Result<Parcel, transport::DecodeError> {
         transport::codec::decode(bytes, crate::limits::PARCEL_BYTES_MAX)
     }

@@ -1,8 +1,7 @@
-//! Where replicas and leads belong: a pure function from what is there to the next moves.
+//! Plans the placement of replicas and leaders: a pure function from the current view to the next moves.
 //!
-//! Before it: the shard map, and who is alive. After it: the controller, one bounded move at a time.
-//! Guarantees: no move lowers the number of live replicas below what is wanted and possible; with
-//! nothing to improve there is no move, so it comes to rest. Leaves to others: carrying moves out.
+//! No move reduces the number of live replicas below the achievable target. A balanced cluster produces no moves, so
+//! planning converges. The controller in `cluster-raft` executes the moves.
 
 use std::collections::BTreeMap;
 
@@ -17,24 +16,24 @@ mod tests;
 pub use even::even_by_load;
 pub use place::{Place, Reason, Wish};
 
-/// One change of where a shard lives.
+/// One change to the placement of a shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Move {
-    /// Learn, catch up, become a voter.
+    /// Add a learner, let it catch up, and promote it to a voter.
     AddReplica {
         /// The shard.
         shard: ShardId,
-        /// The node that takes it.
+        /// The node that receives the replica.
         node: NodeId,
     },
-    /// Leave the group.
+    /// Remove a replica from the group.
     RemoveReplica {
         /// The shard.
         shard: ShardId,
-        /// The node that gives it up.
+        /// The node that loses the replica.
         node: NodeId,
     },
-    /// Hand the lead over.
+    /// Transfer leadership.
     TransferLead {
         /// The shard.
         shard: ShardId,
@@ -44,7 +43,7 @@ pub enum Move {
 }
 
 impl Move {
-    /// The shard that it changes.
+    /// Returns the affected shard.
     #[must_use]
     pub const fn shard(self) -> ShardId {
         match self {
@@ -72,24 +71,24 @@ impl std::fmt::Display for Move {
 /// Whether a node can take work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Health {
-    /// It can.
+    /// The node is healthy.
     Alive,
-    /// Its disk is full: it keeps its replicas, gets no more, and hands its leads over.
+    /// Its disk is full. It keeps its replicas, gets no new ones, and transfers leadership away.
     Full,
-    /// It hands its work over.
+    /// Its replicas and leaderships are moving to other nodes.
     Draining,
-    /// Silent, but not for long enough to be replaced: nothing moves to it, nothing from it.
+    /// It is unreachable, but not yet due for replacement. Nothing moves to or from it.
     Silent,
-    /// Silent for so long that its replicas are made elsewhere; at once where it was asked to drain.
+    /// It has been unreachable long enough to be replaced, or is unreachable while draining.
     Gone,
 }
 
-/// What is heard of a node, and what was asked of it.
+/// The observations and operator requests that determine a node's health.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Signs {
-    /// It was not heard for a while.
+    /// It has missed its heartbeats.
     pub is_silent: bool,
-    /// It was not heard for so long that it is replaced.
+    /// It has missed its heartbeats for long enough to be replaced.
     pub is_given_up: bool,
     /// It was asked to drain.
     pub is_draining: bool,
@@ -121,26 +120,26 @@ impl From<Signs> for Health {
 }
 
 impl Health {
-    /// Whether what the node holds counts, now and later.
+    /// Returns whether the node's replicas count towards the target.
     const fn stays(self) -> bool {
         matches!(self, Health::Alive | Health::Full | Health::Silent)
     }
 }
 
-/// One shard as it is now.
+/// The current placement of one shard.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShardView {
     /// The shard.
     pub shard: ShardId,
     /// The nodes that hold it.
     pub replicas: Vec<NodeId>,
-    /// Who leads it, where somebody does.
+    /// The current leader, if any.
     pub leader: Option<NodeId>,
-    /// Whether a move of it is under way.
+    /// Whether a move is in progress.
     pub moving: bool,
-    /// Nodes whose replica was found to differ from the majority's and has stopped.
+    /// Nodes whose replica diverged from the majority and stopped.
     pub fenced: Vec<NodeId>,
-    /// Where it was asked to be.
+    /// The requested placement.
     pub place: Option<Place>,
 }
 
@@ -151,35 +150,35 @@ impl ShardView {
     }
 }
 
-/// What the controller knows.
+/// The controller's view of the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct View {
     /// All members.
     pub nodes: BTreeMap<NodeId, Health>,
     /// All shards.
     pub shards: Vec<ShardView>,
-    /// Replicas that a shard has where there are enough nodes.
+    /// The target number of replicas per shard, given enough nodes.
     pub replicas: usize,
     /// Nodes that should lead nothing, because their clock is wrong.
     pub wrong_clocks: Vec<NodeId>,
 }
 
-/// Where shards are made first: leads and replicas in turn over `nodes`. The first node of each is
-/// to lead it. Empty without nodes.
+/// Returns the initial placement, which distributes leaders and replicas round-robin over `nodes`. The first node of
+/// each shard is its leader. Empty without nodes.
 #[must_use]
 pub fn initial(nodes: &[NodeId], shard_count: u32, replicas: usize) -> Vec<(ShardId, Vec<NodeId>)> {
     if nodes.is_empty() {
         return Vec::new();
     }
     let wanted = replicas.clamp(1, nodes.len());
-    // What each will lead counts from the start, so that followers even it out.
+    // Count the leaders first, so that the followers balance them.
     let mut held = vec![0_usize; nodes.len()];
     (0..shard_count as usize).for_each(|shard| held[shard % nodes.len()] += 1);
     (0..shard_count)
         .map(|shard| {
             let turn = shard as usize % nodes.len();
-            // Followers are the nodes that hold least; among equals those after the leader, so that
-            // the leads of a lost node spread.
+            // Followers go to the least loaded nodes. Ties go to the nodes after the leader, so that the leaderships of
+            // a lost node are spread out.
             let mut others: Vec<usize> = (0..nodes.len()).filter(|at| *at != turn).collect();
             others.sort_by_key(|at| (held[*at], (at + nodes.len() - turn) % nodes.len()));
             let mut chosen = vec![nodes[turn]];
@@ -192,8 +191,7 @@ pub fn initial(nodes: &[NodeId], shard_count: u32, replicas: usize) -> Vec<(Shar
         .collect()
 }
 
-/// Which members vote in the system group: 1, 3 or 5 of those alive, the lowest ids that vote
-/// already first, so that votes move as little as possible.
+/// Chooses 1, 3 or 5 voters for the system group. Existing voters with the lowest ids come first, to minimize changes.
 #[must_use]
 pub fn system_voters(nodes: &BTreeMap<NodeId, Health>, voters: &[NodeId]) -> Vec<NodeId> {
     let usable = |node: &NodeId| nodes.get(node).is_some_and(|health| health.stays());
@@ -216,10 +214,11 @@ pub fn system_voters(nodes: &BTreeMap<NodeId, Health>, voters: &[NodeId]) -> Vec
     chosen
 }
 
-/// The next moves with the reason of each, at most `limit`, one for a shard, most urgent first:
-/// replicas that differ from the majority's go (and come back by the next step), missing replicas,
-/// replicas on nodes that leave, too many replicas, replicas that were asked for, uneven replicas,
-/// leads that must go, leads that were asked for, uneven leads.
+/// Returns up to `limit` moves with their reasons, at most one per shard.
+///
+/// In order of priority, they remove diverged replicas (which a later round adds back), add missing replicas, remove
+/// replicas from leaving nodes, remove surplus replicas, add requested replicas, balance replicas, move leadership off
+/// unfit nodes, apply requested leaders, and balance leaders.
 #[must_use]
 pub fn next_moves(view: &View, limit: usize) -> Vec<(Move, Reason)> {
     let mut planner = Planner::new(view);
@@ -237,7 +236,7 @@ pub fn next_moves(view: &View, limit: usize) -> Vec<(Move, Reason)> {
 
 struct Planner<'v> {
     view: &'v View,
-    /// Replicas and leads by node that can take work, as they will be after the chosen moves.
+    /// Replica and leader counts of the nodes that can take work, including the planned moves.
     replicas: BTreeMap<NodeId, usize>,
     leads: BTreeMap<NodeId, usize>,
     moves: Vec<(Move, Reason)>,
@@ -269,8 +268,8 @@ impl<'v> Planner<'v> {
         planner
     }
 
-    /// Replicas that a shard is to have. A silent node counts: what it holds is neither missing nor
-    /// too much, or a short absence would cost a live replica.
+    /// Returns the target number of replicas per shard. Unreachable nodes count, or a short outage would cost a live
+    /// replica.
     fn wanted(&self) -> usize {
         let nodes = self.view.nodes.values().filter(|health| health.stays());
         let nodes = nodes.count();
@@ -281,7 +280,7 @@ impl<'v> Planner<'v> {
         self.view.nodes.get(&node).copied().unwrap_or(Health::Gone)
     }
 
-    /// Shards that nothing was decided for yet.
+    /// Returns the shards without a current or planned move.
     fn free(&self) -> impl Iterator<Item = &'v ShardView> + use<'v> {
         let taken: Vec<ShardId> = self.moves.iter().map(|(step, _)| step.shard()).collect();
         let view: &'v View = self.view;
@@ -290,14 +289,13 @@ impl<'v> Planner<'v> {
             .filter(move |shard| !shard.moving && !taken.contains(&shard.shard))
     }
 
-    /// Replicas that count: on nodes that stay.
+    /// Counts the shard's replicas on nodes that are not leaving.
     fn staying(&self, shard: &ShardView) -> usize {
         let stays = |node: &&NodeId| self.health(**node).stays();
         shard.replicas.iter().filter(stays).count()
     }
 
-    /// The node that should take `shard`, of those that do not hold it: one that was asked for, else
-    /// the one with the fewest replicas.
+    /// Chooses a node for a new replica: a requested one, otherwise the one with the fewest replicas.
     fn spare(&self, shard: &ShardView) -> Option<NodeId> {
         let candidates = self
             .replicas
@@ -308,7 +306,7 @@ impl<'v> Planner<'v> {
             .map(|(node, _)| *node)
     }
 
-    /// The nodes that are to hold `shard`, where that was asked for and all of them can.
+    /// Returns the requested replicas, if all of them are eligible.
     fn asked_replicas(&self, shard: &'v ShardView) -> Option<&'v [NodeId]> {
         let asked = &shard.place.as_ref()?.replicas;
         let can = |node: &NodeId| self.replicas.contains_key(node) && !shard.fenced.contains(node);
@@ -316,7 +314,7 @@ impl<'v> Planner<'v> {
             .then_some(asked.as_slice())
     }
 
-    /// The node that is to lead `shard`, where that was asked for and it can.
+    /// Returns the requested leader, if it is eligible.
     fn asked_leader(&self, shard: &ShardView) -> Option<NodeId> {
         let node = shard.place.as_ref()?.leader?;
         let can = self.leads.contains_key(&node)
@@ -340,8 +338,7 @@ impl<'v> Planner<'v> {
             .push((Move::RemoveReplica { shard, node }, reason));
     }
 
-    /// A replica that has stopped counts for nothing, and only one that left its group may begin
-    /// anew.
+    /// Removes diverged replicas. They are useless, and can be rebuilt only after leaving their group.
     fn take_out_fenced(&mut self) {
         for shard in self.free().collect::<Vec<_>>() {
             let is_out = |node: &&NodeId| shard.fenced.contains(*node);
@@ -366,8 +363,7 @@ impl<'v> Planner<'v> {
         }
     }
 
-    /// Takes replicas away where there are enough without them: from nodes that are gone, from
-    /// nodes that drain, then from the fullest.
+    /// Removes surplus replicas: from nodes that are gone or draining, then from the most loaded node.
     fn trim(&mut self) {
         for shard in self.free().collect::<Vec<_>>() {
             let staying = self.staying(shard);
@@ -387,8 +383,7 @@ impl<'v> Planner<'v> {
         }
     }
 
-    /// The replica that is best given up: none that was asked for, on the node with the most, the
-    /// leader last.
+    /// Chooses the replica to remove, preferring unrequested replicas, then loaded nodes, then followers.
     fn fullest(&self, shard: &ShardView) -> Option<NodeId> {
         let count = |node: &NodeId| self.replicas.get(node).copied().unwrap_or(usize::MAX);
         let alive = shard
@@ -403,7 +398,8 @@ impl<'v> Planner<'v> {
             .copied()
     }
 
-    /// The live replica other than `from` that was asked to lead, else the one with the fewest leads.
+    /// Chooses a new leader other than `from`: the requested one, otherwise the live replica with the fewest
+    /// leaderships.
     fn successor(&self, shard: &ShardView, from: NodeId) -> Option<NodeId> {
         let others = shard
             .replicas
@@ -425,7 +421,7 @@ impl<'v> Planner<'v> {
         self.moves.push((Move::TransferLead { shard, to }, reason));
     }
 
-    /// Adds a replica where one was asked for; the one that it replaces is trimmed by a later round.
+    /// Adds requested replicas. A later round trims the ones that they replace.
     fn place_replicas(&mut self) {
         for shard in self.free().collect::<Vec<_>>() {
             let Some(asked) = self.asked_replicas(shard) else {
@@ -438,11 +434,11 @@ impl<'v> Planner<'v> {
         }
     }
 
-    /// Adds a replica on the emptiest node where the fullest has at least two more; the surplus is
-    /// trimmed by a later round.
+    /// Adds a replica on the least loaded node if the most loaded one has at least two more. A later round trims the
+    /// surplus.
     fn balance_replicas(&mut self) {
         for shard in self.free().collect::<Vec<_>>() {
-            // A shard with a silent replica has none to spare.
+            // A shard with an unreachable replica has none to spare.
             let silent = |node: &NodeId| self.health(*node) == Health::Silent;
             if self.asked_replicas(shard).is_some() || shard.replicas.iter().any(silent) {
                 continue;
@@ -463,7 +459,7 @@ impl<'v> Planner<'v> {
         }
     }
 
-    /// Leads of nodes that can hold them no longer.
+    /// Moves leadership off nodes that are draining, full, or have a wrong clock.
     fn give_leads_away(&mut self) {
         for shard in self.free().collect::<Vec<_>>() {
             let Some(leader) = shard.leader else { continue };
@@ -479,7 +475,7 @@ impl<'v> Planner<'v> {
         }
     }
 
-    /// Leads that were asked for.
+    /// Transfers leadership to requested leaders.
     fn place_leads(&mut self) {
         for shard in self.free().collect::<Vec<_>>() {
             let asked = self.asked_leader(shard);
@@ -501,8 +497,8 @@ impl<'v> Planner<'v> {
         }
     }
 
-    /// Hand-overs after which a node with too many leads has one less, one with at least two fewer
-    /// has one more, and those in between keep their number.
+    /// Finds a chain of transfers that moves one leadership from a loaded node to a node with at least two fewer. The
+    /// nodes in between keep their counts.
     fn uneven_path(&self) -> Option<Vec<(&'v ShardView, NodeId)>> {
         let mut nodes: Vec<(NodeId, usize)> = self
             .leads
@@ -510,7 +506,7 @@ impl<'v> Planner<'v> {
             .map(|(node, count)| (*node, *count))
             .collect();
         nodes.sort_by_key(|(node, count)| (std::cmp::Reverse(*count), *node));
-        // Leads that were asked for stay, so that the fullest may have none to give.
+        // Requested leaders stay, so the most loaded node may have nothing to transfer.
         let free = self
             .free()
             .filter(|shard| self.asked_leader(shard).is_none());
@@ -520,7 +516,7 @@ impl<'v> Planner<'v> {
             .find_map(|(full, most)| self.path_from(full, most, &free))
     }
 
-    /// Breadth first from a node with `most` leads.
+    /// Searches breadth-first from a node with `most` leaderships.
     fn path_from(
         &self,
         full: NodeId,
@@ -549,7 +545,7 @@ impl<'v> Planner<'v> {
     }
 }
 
-/// The hand-overs along which `end` was reached, the last first: so nobody has more in between.
+/// Returns the transfers that lead to `end`, last first, so that no node in between is temporarily overloaded.
 fn path_to<'v>(
     end: NodeId,
     start: NodeId,

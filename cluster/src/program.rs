@@ -1,8 +1,4 @@
-//! Programs as the log carries them: verified before anything runs them.
-//!
-//! Before it: `Install`, and a program read back from the store. After it: `vm::Program`.
-//! Guarantees: bytes that are no program are refused with what is wrong.
-//! Leaves to others: compiling.
+//! Verifies a program before the system group stores it.
 
 use crate::codes;
 use crate::engine::script;
@@ -10,17 +6,17 @@ use crate::entries::outcome::Refusal;
 use crate::message::ProgramId;
 use vm::options::Subscription;
 
-/// What the system group keeps of a program besides its bytes.
+/// The metadata that the system group stores for a program.
 pub(crate) struct Inspected {
     /// Its hash.
     pub id: ProgramId,
     /// The names of the workers that it exports.
     pub workers: Vec<String>,
-    /// What those of them hear on the bus that hear something.
+    /// The bus subscriptions of the exported workers.
     pub subscriptions: Vec<(String, Subscription)>,
 }
 
-/// Verifies the bytes of a program and looks into it.
+/// Verifies an encoded program and extracts its metadata.
 pub(crate) fn inspect(bytes: &[u8]) -> Result<Inspected, Refusal> {
     let id = ProgramId(*blake3::hash(bytes).as_bytes());
     match script::decode(bytes) {
@@ -38,7 +34,7 @@ pub(crate) fn inspect(bytes: &[u8]) -> Result<Inspected, Refusal> {
         }
         Err(reason) => Err(Refusal::new(
             codes::BAD_PROGRAM,
-            format!("these bytes are no program that this version runs: {reason}"),
+            format!("invalid or unsupported program: {reason}"),
         )),
     }
 }

@@ -1,8 +1,7 @@
-//! Reads of a shard's state, beside the applying thread.
+//! Read-only queries on a shard's state, which can run concurrently with apply.
 //!
-//! Before it: HTTP and command-line handlers on a node that holds the shard, and the leader's driver.
-//! After it: `StateRead`. Guarantees: each call sees whole committed units; pages are bounded.
-//! Leaves to others: linearisability (a read index before the call), JSON.
+//! Each read sees only whole committed units, and pages are bounded. For linearizability, the caller must first wait
+//! for a read index.
 
 pub mod calls;
 mod census;
@@ -53,8 +52,8 @@ pub use sources::sources;
 use crate::limits::PAGE_BYTES_MAX;
 use crate::store::{Pair, StateRead, StoreError, successor};
 
-/// The first pairs of a range: at most `rows`, and no more than the one with which they have
-/// [`PAGE_BYTES_MAX`]. Reads a few at first, because each may be large.
+/// Reads up to `rows` pairs of a range, stopping once they reach [`PAGE_BYTES_MAX`]. Starts with small reads, because
+/// each value may be large.
 pub(crate) fn page(
     reader: &dyn StateRead,
     from: &[u8],
@@ -69,7 +68,7 @@ pub(crate) fn page(
         let read = reader.scan(&from, until, wanted)?;
         let is_last = read.len() < wanted;
         let read_bytes: usize = read.iter().map(|(_, value)| value.len()).sum();
-        // As many as fit, if the next are like these, and no more than twice as many.
+        // Read as many as would fit at the current average size, but at most twice as many as before.
         let fit = PAGE_BYTES_MAX / (read_bytes / read.len().max(1)).max(1);
         count = (2 * count).min(fit.max(1));
         bytes += read_bytes;

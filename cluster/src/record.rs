@@ -1,8 +1,6 @@
-//! What a shard keeps of instances, turns, messages and dead letters, as its store holds it.
+//! The records that a shard stores for instances, turns, messages and dead letters.
 //!
-//! Before it: `shard/`, which writes it. After it: `query`, which shows it.
-//! Guarantees: every record is postcard behind a version byte, so that a later version can tell.
-//! Leaves to others: under which keys they stand (`keys`).
+//! Every record is encoded as a version byte followed by postcard. `keys` defines their keys.
 
 mod failure;
 pub(crate) mod gate;
@@ -33,21 +31,21 @@ pub(crate) use service::{DispatcherRecord, RequestRecord};
 pub(crate) use standing::Counted;
 pub use standing::{Census, Standing};
 
-/// Where an instance is in its life.
+/// The lifecycle status of an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum InstanceStatus {
-    /// It waits for a message or a timer, or has a turn to come.
+    /// The run has not ended.
     Running,
-    /// Its program came to an end.
+    /// The run completed.
     Completed,
     /// It failed, and no restart applies.
     Failed,
-    /// It was ended from outside or by itself.
+    /// It was killed or cancelled.
     Killed,
 }
 
 impl InstanceStatus {
-    /// `running`, `completed`, `failed` or `killed`.
+    /// Returns `running`, `completed`, `failed` or `killed`.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -59,7 +57,8 @@ impl InstanceStatus {
     }
 }
 
-/// How a run stands or ended, in the word that people see. One that was cancelled is kept as killed, with that error.
+/// Returns the status shown to users. A cancelled run is stored as killed with a cancellation error, and shown as
+/// `cancelled`.
 #[must_use]
 pub fn seen_status<'a>(status: &'a str, error: Option<&Failure>) -> &'a str {
     let is_cancelled = error.is_some_and(|error| error.code == vm::CANCELLED);
@@ -69,36 +68,36 @@ pub fn seen_status<'a>(status: &'a str, error: Option<&Failure>) -> &'a str {
     }
 }
 
-/// What made a turn run.
+/// The input of a history step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TurnInput {
     /// The start of the run.
     Start {
-        /// The program that all of the run's turns execute.
+        /// The run's program.
         program: ProgramId,
-        /// Which worker of it.
+        /// The worker within the program.
         worker: String,
         /// The run's configuration.
         config: Body,
-        /// Where its `outbox` goes.
+        /// The destination of its `outbox`.
         outbox: Option<Address>,
     },
     /// A message.
     Message {
         /// The sender; none for a client.
         from: Option<Address>,
-        /// What was said.
+        /// The message body.
         body: Body,
         /// The call that waits for a reply to it.
         call: Option<CallId>,
     },
     /// The reply to a call.
     Reply {
-        /// Who answered.
+        /// The sender of the reply.
         from: Option<Address>,
-        /// What was answered.
+        /// The reply body.
         body: Body,
-        /// Which call.
+        /// The call.
         call: CallId,
     },
     /// A timer of the worker.
@@ -106,70 +105,70 @@ pub enum TurnInput {
         /// The worker's number for it.
         timer: u64,
     },
-    /// It received nothing for as long as its `idle` says, and ended; no script ran.
+    /// The `idle` timeout ended the run. No script ran.
     Idle,
     /// A kill; no script ran.
     Kill {
-        /// Who; none for a client or the worker itself.
+        /// The requester; `None` for a client or the runtime.
         from: Option<Address>,
     },
-    /// What a source told that the run reads.
+    /// A new value from a subscribed source.
     Told {
         /// The source.
         from: Option<Address>,
-        /// What was told.
+        /// The value.
         body: Body,
         /// The subscription.
         watch: CallId,
-        /// The step of the source that made it.
+        /// The step of the source that produced the value.
         version: u64,
     },
-    /// The start of a run that follows a failed one, or was asked for, with what the last run left.
+    /// The start of a run that inherits the previous run's states, after a failure or on request.
     Restart {
-        /// The program that all of the run's turns execute.
+        /// The run's program.
         program: ProgramId,
-        /// Which worker of it.
+        /// The worker within the program.
         worker: String,
         /// The run's configuration.
         config: Body,
-        /// Where its `outbox` goes.
+        /// The destination of its `outbox`.
         outbox: Option<Address>,
-        /// The states that it begins with; none in a history that has no room for them.
+        /// The inherited states; `None` in history if they were too large to record.
         states: Option<Vec<KeptState>>,
     },
-    /// A service has told how far it has come with what a call asked.
+    /// A progress report from a service.
     Progress {
         /// The service.
         from: Option<Address>,
-        /// How far the service has come.
+        /// The reported progress.
         body: Body,
-        /// Which call.
+        /// The call.
         call: CallId,
     },
-    /// What came of an attempt to ask a service; no script ran.
+    /// A note on an attempt to call a service. No script ran.
     Attempt {
         /// The service.
         from: Option<Address>,
-        /// What came of it, and when it is asked again.
+        /// The result of the attempt, and the delay before the next one.
         said: String,
     },
-    /// The run took another program; only initialisers and times of its new blocks and waits were computed.
+    /// A migration to another program. Only the initializers and timeouts of new blocks and waits were evaluated.
     Moved {
-        /// The program that it has from here on.
+        /// The new program.
         program: ProgramId,
-        /// What it was then; none in a history that has no room for it.
+        /// The run after the migration; `None` in history if it was too large to record.
         snapshot: Option<Bytes>,
     },
-    /// Somebody wants the run to end, and its sagas to undo what they did.
+    /// A request to undo the run's sagas and end it.
     Cancel {
-        /// Who; none for a client.
+        /// The requester; `None` for a client.
         from: Option<Address>,
     },
 }
 
 impl TurnInput {
-    /// The input as history keeps it, whose values are bounded: a replay passes over a run that began with more
-    /// state than fits.
+    /// Returns the input as history stores it, without oversized states or snapshots. A replay skips a run whose states
+    /// were omitted.
     #[must_use]
     pub(crate) fn for_history(&self, bytes_max: usize) -> TurnInput {
         let mut input = self.clone();
@@ -190,7 +189,7 @@ impl TurnInput {
 }
 
 impl TurnInput {
-    /// Leaves out who can be answered where that is nobody in particular: most messages of clients are so.
+    /// Omits the call id that marks a client's message, to save space in the most common case.
     pub(crate) fn leave_client_out(&mut self) {
         if let TurnInput::Message {
             from: None, call, ..
@@ -200,7 +199,7 @@ impl TurnInput {
         }
     }
 
-    /// The input as it was before [`TurnInput::leave_client_out`].
+    /// Reverses [`TurnInput::leave_client_out`].
     pub(crate) fn put_client_back(&mut self) {
         if let TurnInput::Message {
             from: None, call, ..
@@ -214,7 +213,7 @@ impl TurnInput {
 /// The value of a `withState` block that outlives its run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeptState {
-    /// The block's name by `as`, where it has one.
+    /// The block's `as` name, if any.
     pub name: Option<String>,
     /// Its value.
     pub value: Body,
@@ -229,17 +228,17 @@ impl KeptState {
 /// How a turn ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TurnOutcome {
-    /// It waits again.
+    /// The run waits for its next input.
     Waiting,
-    /// Its `waitFor` did not want the message.
+    /// The message matched no `waitFor` and was dropped.
     Dropped,
     /// The reply came after its call had ended, and was dropped.
     Late,
     /// The run completed.
     Completed,
-    /// `fail`: what the turn did stands.
+    /// The run called `fail`. The turn's effects remain.
     Failed(Failure),
-    /// A script error: the turn is undone.
+    /// The script threw an error. The turn was rolled back.
     Trapped(Failure),
     /// The run was killed.
     Killed,
@@ -256,11 +255,11 @@ pub struct HistoryRecord {
     pub input: TurnInput,
     /// Shard time of the turn in milliseconds: the script's `now`.
     pub time_ms: u64,
-    /// Seed of the script's chance.
+    /// The seed for the script's random numbers.
     pub seed: [u8; 16],
     /// How it ended.
     pub outcome: TurnOutcome,
-    /// Messages, spawns, kills and timers, in number.
+    /// The number of effects: messages, spawns, kills and timers.
     pub effects: u32,
     /// A hash of the effects, in order.
     pub effects_hash: [u8; 16],
@@ -269,7 +268,7 @@ pub struct HistoryRecord {
 }
 
 impl HistoryRecord {
-    /// About how many bytes it has.
+    /// Returns the approximate size in bytes.
     #[must_use]
     pub fn bytes(&self) -> usize {
         let said = match &self.input {
@@ -293,20 +292,20 @@ impl HistoryRecord {
     }
 }
 
-/// What the run of an instance was after a step, from which replays go on.
+/// A frame: the snapshot of a run after a step, from which a replay can start.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FrameRecord {
     /// The run.
     pub run: RunId,
     /// Its program.
     pub program: ProgramId,
-    /// Which worker of it.
+    /// The worker within the program.
     pub worker: String,
-    /// The run between two turns.
+    /// The encoded run.
     pub snapshot: Bytes,
 }
 
-/// A message as it is stored. One that was applied only points into history, which has the rest.
+/// A stored message record. For a message that caused a turn, it is only a reference into history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum StoredMessage {
     /// Its turn is in the history of this instance at this step.
@@ -315,7 +314,7 @@ pub(crate) enum StoredMessage {
     Other(Box<MessageRecord>),
 }
 
-/// What a worker has replied to the client of a message.
+/// A worker's reply to the client that sent a message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplyRecord {
     /// The reply.
@@ -324,22 +323,22 @@ pub struct ReplyRecord {
     pub time_ms: u64,
 }
 
-/// What became of a message, found by its id.
+/// The outcome of a message, stored under its id.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MessageRecord {
     /// Its stamp: cause, root, time, trace.
     pub stamp: Stamp,
     /// The sender; none for a client.
     pub from: Option<Address>,
-    /// Whom it was for, as this shard sent or received it.
+    /// The recipient, as this shard sent or received it.
     pub to: Address,
-    /// Shard time in milliseconds at which this became of it.
+    /// The time of the outcome, in milliseconds of shard time.
     pub time_ms: u64,
-    /// What became of it.
+    /// The outcome.
     pub fate: MessageFate,
 }
 
-/// What became of a message in this shard.
+/// The outcome of a message in this shard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MessageFate {
     /// Its turn is step `step` of the instance `to`.
@@ -353,72 +352,72 @@ pub enum MessageFate {
     },
     /// It waits in the mailbox of `to`.
     Waiting,
-    /// The home of the name sent it on to this instance.
+    /// The name's home shard forwarded it to this instance.
     Routed {
         /// The instance.
         instance: Address,
     },
-    /// A reply that came after its call had ended, while its target rested: it was dropped.
+    /// It was dropped, because its call or subscription had ended.
     Late,
-    /// It went into the output of the sender, under this number.
+    /// It was added to the sender's output.
     Emitted {
-        /// The number.
+        /// Its number in the output.
         number: u64,
     },
     /// It waits for an external service.
     Service {
-        /// Attempts without an answer so far.
+        /// The number of failed attempts.
         attempts: u32,
     },
-    /// The external service took it.
+    /// The external service accepted it.
     Acknowledged {
-        /// The id of the answer, where there was one.
+        /// The id of the reply, if any.
         answer: Option<MessageId>,
     },
     /// It is a dead letter.
     DeadLetter {
         /// Its number.
         number: u64,
-        /// The code of the reason.
+        /// The error code.
         code: String,
     },
-    /// It ended its target, or found it ended.
+    /// It was a kill.
     Killed {
-        /// Whether there was anything to end.
+        /// Whether the target was running.
         found: bool,
     },
-    /// It started its target, or found it running.
+    /// It was a start.
     Started {
-        /// The step of the first turn; none where the instance ran already.
+        /// The step of the first turn; `None` if the instance was already running.
         step: Option<u64>,
     },
-    /// The sender reads something of `to` from now on.
+    /// It subscribed the sender to `to`.
     Subscribed,
-    /// The sender reads it no more.
+    /// It ended the sender's subscription.
     Unsubscribed,
-    /// It asked again what its target had heard: the target takes it no second time.
+    /// It was the retry of a call that the target had already received, and was dropped.
     Repeated,
 }
 
-/// A message that could not be handed over, with why.
+/// A message that could not be delivered or processed, with the reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeadLetter {
-    /// The message, as it would be sent again.
+    /// The message, as a retry would send it.
     pub message: Message,
-    /// What went wrong.
+    /// The error.
     pub cause: Failure,
     /// Shard time in milliseconds.
     pub time_ms: u64,
-    /// The step of the instance whose turn failed on it, where one did.
+    /// The step whose turn failed on the message, if any.
     pub step: Option<u64>,
 }
 
-/// Numbers `first` to `next - 1` of something that is put in at one end and taken at the other.
+/// The numbers `first..next` of the items in a queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Span {
-    /// The first that is there, where any is.
+    /// The number of the oldest item.
     pub first: u64,
-    /// The next to be put in.
+    /// The number of the next item.
     pub next: u64,
 }
 
@@ -429,30 +428,30 @@ impl Default for Span {
 }
 
 impl Span {
-    /// How many are there.
+    /// Returns the number of items.
     #[must_use]
     pub const fn len(&self) -> u64 {
         self.next - self.first
     }
 
-    /// Whether none is.
+    /// Returns whether there are no items.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.first == self.next
     }
 }
 
-/// Where the messages stand that wait for an instance. One that it does not want yet is passed over:
-/// numbers between the first and the next may be taken already.
+/// The positions in an instance's mailbox. An instance can defer a message and accept later ones, so the numbers may
+/// have gaps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mailbox {
-    /// No message has a number below it.
+    /// A lower bound for the numbers of all messages.
     pub first: u64,
-    /// The number of the next to be put in.
+    /// The number of the next message.
     pub next: u64,
-    /// How many wait.
+    /// The number of messages.
     pub waiting: u64,
-    /// Messages below this number were offered, and are not wanted as the worker waits now.
+    /// Messages below this number were offered and did not match the current wait.
     pub offered: u64,
 }
 
@@ -468,7 +467,7 @@ impl Default for Mailbox {
 }
 
 impl Mailbox {
-    /// Whether some message may not have been offered yet.
+    /// Returns whether some message may not have been offered yet.
     #[must_use]
     pub const fn has_more(&self) -> bool {
         self.waiting > 0 && self.offered < self.next
@@ -482,67 +481,66 @@ pub struct TimerRecord {
     pub timer: u64,
     /// When it is due, in milliseconds of shard time.
     pub due_ms: u64,
-    /// The stamp of the input in whose turn it was set: the cause of what it makes happen.
+    /// The stamp of the input whose turn set the timer. It is the cause of the timer's turn.
     pub cause: Stamp,
 }
 
-/// An instance as it is stored: all of it but its mailbox, history and output.
+/// The stored record of an instance. Its mailbox, history and output are stored separately.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InstanceRecord {
     /// Its address.
     pub address: Address,
-    /// Its number in this shard, never used again: the prefix of mailbox, history and output.
+    /// Its number in this shard, which is never reused. It prefixes the keys of its mailbox, history and output.
     pub slot: u64,
     /// Its current or last run.
     pub run: RunId,
-    /// Counts the runs of the shard: with the step, what message ids are made of.
+    /// The run's number in this shard. Message ids derive from it and the step.
     pub run_number: u64,
-    /// Where it is in its life.
+    /// Its lifecycle status.
     pub status: InstanceStatus,
     /// The program of the run.
     pub program: ProgramId,
-    /// Which worker of it.
+    /// The worker within the program.
     pub worker: String,
-    /// Steps of its history, over all its runs.
+    /// The number of history steps, over all its runs.
     pub step: u64,
-    /// The first step that is still kept.
+    /// The first retained step.
     pub history_first: u64,
     /// The encoded `vm::Worker` of a running run.
     pub snapshot: Option<Bytes>,
-    /// What it was started with.
+    /// The run's configuration.
     pub config: Body,
-    /// Where its `outbox` goes; none: into its own output.
+    /// The destination of its `outbox`; `None` for its own output.
     pub outbox: Option<Address>,
-    /// Who is told when it ends.
+    /// The instance to notify when the run ends.
     pub watcher: Option<Address>,
-    /// Messages that wait.
+    /// The positions in its mailbox.
     pub mailbox: Mailbox,
-    /// Whether a wake-up for the mailbox stands in the run queue.
+    /// Whether a wake-up for the mailbox is in the run queue.
     pub wake_queued: bool,
     /// Timers, by number.
     pub timers: Vec<TimerRecord>,
-    /// What it emitted and is kept.
+    /// The numbers of its retained output values.
     pub output: Span,
-    /// Failures in a row.
+    /// The number of consecutive failures.
     pub failures: u32,
-    /// While it rests after a failure: until when, in milliseconds of shard time.
+    /// The end of the current backoff, in milliseconds of shard time.
     pub rests_until_ms: Option<u64>,
-    /// Whether it was told to take nothing for now.
+    /// Whether it is paused.
     pub is_paused: bool,
-    /// Timers to be given after the rest: one whose turn failed, and those that came due meanwhile.
+    /// Timers to deliver after a backoff or pause: one whose turn failed, and those that fired since.
     pub retry_timers: Vec<u64>,
-    /// Replies to be given after the rest: one whose turn failed, and those that came meanwhile.
+    /// Replies to deliver after a backoff or pause: one whose turn failed, and those that arrived since.
     pub retry_replies: Vec<Message>,
-    /// When it last received something, or its run began, in milliseconds of shard time.
+    /// The time of its last input or of the run's start, in milliseconds of shard time.
     pub heard_ms: u64,
-    /// How long it may receive nothing before it ends, and when that is looked at next.
+    /// Its idle timeout and timer.
     pub idle: Option<Idle>,
-    /// What it reads of others, in the order of subscription.
+    /// Its subscriptions, oldest first.
     pub sources: Vec<SourceRecord>,
-    /// Of a reactive function that has had no reader, or a client that read once: when it ends unless it
-    /// has a reader then, in milliseconds of shard time.
+    /// For a reactive function, the time at which it ends unless it has a subscriber, in milliseconds of shard time.
     pub unread_until_ms: Option<u64>,
-    /// When its run began.
+    /// When its run started.
     pub started_ms: u64,
     /// When its run ended.
     pub ended_ms: Option<u64>,
@@ -550,70 +548,70 @@ pub struct InstanceRecord {
     pub result: Option<Body>,
     /// Its last error.
     pub error: Option<Failure>,
-    /// The stamp of its last input, cause of what it does without one.
+    /// The stamp of its last input, used as the cause of actions that have no input.
     pub cause: Stamp,
-    /// A hash chained over its history, output and mailbox: what the state's hash sees of them.
+    /// A hash chain over its history, output and mailbox, which represents them in the state hash.
     pub chain: [u8; 16],
 }
 
 impl InstanceRecord {
-    /// Whether its run takes no turn for now: what comes waits.
+    /// Returns whether the run is paused or backing off, so that its inputs must wait.
     #[must_use]
     pub fn holds_still(&self) -> bool {
         self.is_paused || self.rests_until_ms.is_some()
     }
 
-    /// What it does, as people see it.
+    /// Returns the status shown to users.
     #[must_use]
     pub fn standing(&self) -> Standing {
         Standing::new(self.status, self.is_paused, self.rests_until_ms.is_some())
     }
 }
 
-/// The watch over an instance that ends when it receives nothing for a time.
+/// The idle timeout of an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Idle {
-    /// How long that is, in milliseconds.
+    /// The timeout, in milliseconds.
     pub after_ms: u64,
-    /// When its timer is due, in milliseconds of shard time. Messages do not move it: it is set anew when
-    /// it fires, so that a message costs nothing.
+    /// The due time of its timer, in milliseconds of shard time. The timer is reset when it fires, not on every
+    /// message, so messages cost nothing extra.
     pub due_ms: u64,
 }
 
-/// Something that an instance reads.
+/// A subscription, as its reader stores it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SourceRecord {
-    /// The number within the run.
+    /// The subscription's number within the run.
     pub watch: u64,
-    /// Of whom.
+    /// The source.
     pub source: Address,
-    /// What: as the subscription said it.
+    /// The subscription request, which specifies the part to read.
     pub request: Body,
 }
 
-/// A part of an address of this shard that somebody reads.
+/// A part of an address in this shard that has subscribers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WatchedRecord {
-    /// The instance, which need not be there.
+    /// The instance, which need not exist.
     pub source: Address,
-    /// What is read of it.
+    /// The subscribed part.
     pub part: Part,
-    /// As the first reader asked for it.
+    /// The request of the first reader.
     pub request: Body,
     /// Number of the next reader.
     pub next: u64,
-    /// A hash of what was told last.
+    /// A hash of the last published value.
     pub last: [u8; 16],
 }
 
-/// A reader of a part.
+/// A subscription, as its source stores it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReaderRecord {
-    /// Of whom.
+    /// The source.
     pub source: Address,
-    /// What of the source is read.
+    /// The subscribed part.
     pub part: Part,
-    /// Who reads it.
+    /// The subscriber.
     pub reader: Address,
     /// The reader's run and its number for the subscription.
     pub watch: CallId,
@@ -632,16 +630,16 @@ pub struct OutputRecord {
     pub body: Body,
 }
 
-/// Where a channel stands at its source.
+/// The position of a channel at its source.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OutboundRecord {
-    /// The shard that takes its parcels.
+    /// The receiving shard.
     pub target: ShardId,
-    /// Which life of it.
+    /// Its incarnation.
     pub target_incarnation: Incarnation,
     /// Number of the next parcel.
     pub next: u64,
-    /// Number of the last that the target has.
+    /// The number of the last acknowledged parcel.
     pub acked: u64,
     /// A hash chained over all parcels.
     pub chain: [u8; 16],
@@ -650,11 +648,11 @@ pub struct OutboundRecord {
 /// The program that serves a name in this shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NameRecord {
-    /// The program; none after the name was taken away.
+    /// The program; `None` after the name was undeployed.
     pub program: Option<ProgramId>,
-    /// The activation that decided it.
+    /// The activation that set it.
     pub version: u64,
-    /// At the home of the name of a worker with a schedule: its timer.
+    /// The timer of the worker's schedule, in the name's home shard.
     pub tick: Option<Tick>,
 }
 
@@ -667,20 +665,20 @@ pub struct Tick {
     pub next_ms: u64,
 }
 
-/// The queue of one external service.
+/// The queue of one external service under semantics version 1.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServiceRecord {
     /// The service, by its bare name.
     pub service: Address,
     /// Its number in this shard: the prefix of its items.
     pub slot: u64,
-    /// Number of the next message that is put in.
+    /// The number of the next message.
     pub next: u64,
-    /// Messages that wait.
+    /// The number of queued messages.
     pub waiting: u64,
-    /// Silences in a row.
+    /// The number of consecutive timeouts.
     pub failures: u32,
-    /// While it rests after a silence: until when, in milliseconds of shard time.
+    /// The end of the current backoff, in milliseconds of shard time.
     pub rests_until_ms: Option<u64>,
 }
 
@@ -691,6 +689,6 @@ pub struct ServiceItem {
     pub message: Message,
     /// Attempts so far.
     pub attempts: u32,
-    /// When it is given up, in milliseconds of shard time.
+    /// The expiry time, in milliseconds of shard time.
     pub expires_ms: u64,
 }

@@ -1,8 +1,6 @@
-//! Runs the recorded inputs of an instance again and compares what they give with what was recorded.
+//! Replays the recorded inputs of an instance and compares the results with its history.
 //!
-//! Before it: the history of an instance, step by step. After it: a verdict, for `replay` and checks.
-//! Guarantees: nothing is changed and nothing leaves; the same engine and the same inputs as in
-//! `shard/turn`. Leaves to others: reading the history and the programs.
+//! A replay uses the same engine and inputs as the original turns. It changes no state and performs no effects.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,60 +14,60 @@ use crate::message::{Body, ProgramId};
 use crate::record::{FrameRecord, HistoryRecord, KeptState, TurnInput, TurnOutcome};
 use crate::shard::effects_hash;
 
-/// Why a history cannot be run again.
+/// An error that prevents a replay.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReplayError {
-    /// A program of the history is not there.
-    #[error("E-unknown-program: step {step} ran the program {program}, which is not kept here")]
+    /// A program that the history uses is missing.
+    #[error("E-unknown-program: step {step} used the program {program}, which is not available")]
     Program {
         /// The step.
         step: u64,
         /// The program.
         program: ProgramId,
     },
-    /// A program that this version does not run.
-    #[error("E-bad-program: the program {program} cannot be run: {reason}")]
+    /// This version cannot run a program.
+    #[error("E-bad-program: cannot run the program {program}: {reason}")]
     Unreadable {
         /// The program.
         program: ProgramId,
-        /// What went wrong.
+        /// The decoder's error.
         reason: String,
     },
 }
 
-/// Runs steps again, in order.
+/// A replay of one instance's steps, in order.
 pub struct Replay<'a> {
     engine: &'a dyn Engine,
     address: Address,
     limits: Limits,
-    /// The limits that held from a time on, oldest first.
+    /// The limits with the times at which they took effect, oldest first.
     limits_since: Vec<(u64, Limits)>,
     programs: BTreeMap<ProgramId, Arc<dyn Program>>,
     run: Option<(RunId, Box<dyn Run>)>,
     restarts: bool,
-    /// Whether other programs run in place of the recorded ones.
+    /// Whether a recorded program was replaced by a different one.
     is_changed: bool,
-    /// The timers that the run has set since the replay began, with when they are due.
+    /// The timers set since the replay started, with their due times.
     timers: BTreeMap<u64, u64>,
     subscriptions: Subscriptions,
     turns: u64,
     first_difference: Option<u64>,
 }
 
-/// Open subscriptions by their number within the run, each with its source and what of it is read.
+/// Open subscriptions by their number within the run, each with its source and request.
 pub type Subscriptions = BTreeMap<u64, (Target, Body)>;
 
-/// What came of a replay.
+/// The result of a replay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Replayed {
-    /// Turns that were run again.
+    /// The number of replayed turns.
     pub turns: u64,
-    /// The first step whose effects or outcome were not the recorded ones.
+    /// The first step whose effects or outcome differ from the recorded ones.
     pub first_difference: Option<u64>,
 }
 
 impl<'a> Replay<'a> {
-    /// A replay of one instance with the limits that its turns ran under.
+    /// Creates a replay of one instance. `limits` apply to steps for which no recorded limits are known.
     #[must_use]
     pub fn new(engine: &'a dyn Engine, address: Address, limits: Limits) -> Replay<'a> {
         Replay {
@@ -88,16 +86,16 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// Gives each step the limits that held when it was taken, as far as that is known.
+    /// Sets the recorded limits, so that each step uses those of its time.
     pub fn follow_limits(&mut self, since: Vec<(u64, Limits)>) {
         self.limits_since = since;
     }
 
-    /// Makes a program known, or another one in its place.
+    /// Registers a program. The bytes may be those of a different program, which then replaces it.
     ///
     /// # Errors
     ///
-    /// `Unreadable` where this version does not run it.
+    /// `Unreadable` if this version cannot run the program.
     pub fn add_program(&mut self, program: ProgramId, bytes: &Bytes) -> Result<(), ReplayError> {
         self.is_changed |= program != ProgramId(*blake3::hash(bytes).as_bytes());
         let loaded = self.engine.load(bytes);
@@ -106,16 +104,16 @@ impl<'a> Replay<'a> {
         Ok(())
     }
 
-    /// The same of one that is decoded already.
+    /// Registers an already decoded program.
     pub fn add_decoded(&mut self, program: ProgramId, decoded: Arc<dyn Program>) {
         self.programs.insert(program, decoded);
     }
 
-    /// Goes on from a frame, in place of a start.
+    /// Continues from a frame instead of the start of a run.
     ///
     /// # Errors
     ///
-    /// Its program was not made known, or the frame is none of it.
+    /// Fails if the frame's program is not registered or cannot decode the frame.
     pub fn resume(&mut self, step: u64, frame: &FrameRecord) -> Result<(), ReplayError> {
         let program = frame.program;
         let known = self.programs.get(&program);
@@ -128,37 +126,37 @@ impl<'a> Replay<'a> {
         Ok(())
     }
 
-    /// The values of the open `withState` blocks now, outermost first; none where no run is known: before the first start
-    /// that is kept, and after an end from outside.
+    /// Returns the values of the open `withState` blocks, outermost first. Returns `None` before the first retained
+    /// start, and after a step that ended the run without a turn.
     #[must_use]
     pub fn states(&self) -> Option<Vec<KeptState>> {
         self.run.as_ref().map(|(_, run)| run.kept_states())
     }
 
-    /// The run between two turns, where one is known.
+    /// Returns the encoded run, if one is known.
     #[must_use]
     pub fn snapshot(&self) -> Option<Bytes> {
         self.run.as_ref().map(|(_, run)| run.snapshot())
     }
 
-    /// The timers that the run has set since the replay began, each with when it is due, in milliseconds.
+    /// Returns the pending timers set since the replay started, with their due times in milliseconds.
     #[must_use]
     pub fn timers(&self) -> &BTreeMap<u64, u64> {
         &self.timers
     }
 
-    /// The subscriptions that the run has opened since the replay began, and not closed.
+    /// Returns the open subscriptions made since the replay started.
     #[must_use]
     pub fn subscriptions(&self) -> &Subscriptions {
         &self.subscriptions
     }
 
-    /// Runs one recorded step. Steps before the first start that is still kept are passed over:
-    /// what the run held then is not known.
+    /// Replays one recorded step. Steps before the first retained start are skipped, because the run's state is
+    /// unknown.
     ///
     /// # Errors
     ///
-    /// `Program` where its program was not made known.
+    /// `Program` if the step's program is not registered.
     pub fn step(&mut self, step: u64, record: &HistoryRecord) -> Result<(), ReplayError> {
         match &record.input {
             TurnInput::Attempt { .. } => return Ok(()),
@@ -203,7 +201,7 @@ impl<'a> Replay<'a> {
         Ok(())
     }
 
-    /// The run goes on in another program, as history has it.
+    /// Replays a migration by loading the recorded snapshot.
     fn moved(
         &mut self,
         step: u64,
@@ -211,7 +209,7 @@ impl<'a> Replay<'a> {
         program: ProgramId,
         snapshot: Option<&Bytes>,
     ) -> Result<(), ReplayError> {
-        // Another program in place of both goes on as it is.
+        // A replacement program stands in for both the old and the new one, so the run continues unchanged.
         if self.is_changed {
             return Ok(());
         }
@@ -243,7 +241,7 @@ impl<'a> Replay<'a> {
         Ok(())
     }
 
-    /// What came of it so far.
+    /// Returns the result so far.
     #[must_use]
     pub fn replayed(&self) -> Replayed {
         Replayed {
@@ -283,8 +281,8 @@ fn note_subscriptions(open: &mut Subscriptions, input: &TurnInput, effects: &[Ef
     }
 }
 
-/// Runs a turn again, and says whether it gave what was recorded. History does not say which version of
-/// `vm::semantics` the shard followed then: where the latest gives something else, those before it are tried.
+/// Replays a turn and returns whether it matches the record. History does not store the semantics version, so earlier
+/// versions are tried if the latest gives a different result.
 fn repeat(
     run: &mut Box<dyn Run>,
     input: Input<'_>,
@@ -305,7 +303,7 @@ fn repeat(
     }
     for semantics in (vm::semantics::OLDEST..vm::semantics::LATEST).rev() {
         let context = Context {
-            // The first version gave a turn no `input`.
+            // Version 1 had no input ids.
             input: context
                 .input
                 .filter(|_| vm::semantics::has_step_keys(semantics)),

@@ -1,9 +1,7 @@
 //! A shard: the deterministic state machine of one raft group.
 //!
-//! Before it: the group, which gives it committed entries in order. After it: the leader's driver,
-//! which carries out the actions. Guarantees: `apply` is the only mutator and is closed over the
-//! shard's own state, so equal entries give equal state on every replica.
-//! Leaves to others: raft, durability (the store's units), everything outside the process.
+//! Only `apply` changes the state, and it depends on nothing but that state and the entry. Equal entries therefore give
+//! equal state on every replica. The leader performs the resulting actions.
 
 mod apply;
 mod commands;
@@ -44,7 +42,7 @@ use crate::record::{ControlRecord, LaneRecord, Meta, QuotaRecord};
 use crate::store::{Pair, StateRead, StateStore, StoreError, successor};
 use state::table::Table;
 
-/// Why a shard cannot be opened or go on. Its group stops on this node.
+/// An error that prevents a shard from opening or continuing. It stops the group on this node.
 #[derive(Debug, thiserror::Error)]
 pub enum ShardError {
     /// The store failed.
@@ -54,35 +52,36 @@ pub enum ShardError {
     #[error(transparent)]
     Query(#[from] query::QueryError),
     /// The store holds another shard, or the shard of another cluster.
-    #[error("E-shard-identity: the store holds {found:?}, this should be {expected:?}")]
+    #[error("E-shard-identity: the store contains {found:?}; expected {expected:?}")]
     Identity {
-        /// What the store says.
+        /// The identity in the store.
         found: Box<ShardIdentity>,
-        /// What was asked for.
+        /// The requested identity.
         expected: Box<ShardIdentity>,
     },
 }
 
-/// The state of one shard over its store. Its parts lie in each other, and none reaches out of the one that it lies in:
-/// the path to a thing says how far a method reaches.
+/// The state of one shard, backed by its store.
 ///
-/// | part | does |
+/// It consists of four nested parts. A method can access only its own part and those inside it.
+///
+/// | Part | Responsibility |
 /// | --- | --- |
-/// | `Shard` | takes commands, and answers their senders |
-/// | `Workers` | runs instances, and delivers to them |
-/// | `Outbox` | sends, to this shard and to others |
-/// | `Records` | writes what is kept, and notes what happened |
+/// | `Shard` | applies commands and returns their outcomes |
+/// | `Workers` | runs instances and delivers messages to them |
+/// | `Outbox` | sends parcels to this shard and to others |
+/// | `Records` | writes records and collects actions and events |
 pub struct Shard {
     pub(crate) workers: Workers,
     pub(crate) doors: requests::Doors,
     pub(crate) agreement: Agreement,
-    /// The number of the last cut; 0 before the first.
+    /// The number of the last backup cut; 0 before the first.
     pub(crate) last_cut: u64,
-    /// The life that the shard is to be in, once that is in its log.
+    /// The incarnation that the shard enters once its log contains the command for it.
     pub(crate) awaited: Incarnation,
 }
 
-/// The instances, and all that belongs to them.
+/// The instances with their timers, subscribers and service requests.
 pub(crate) struct Workers {
     pub(crate) outbox: Outbox,
     pub(crate) hot: state::hot::Hot,
@@ -110,7 +109,7 @@ impl Workers {
     }
 }
 
-/// What is to be delivered, and what says where.
+/// Pending deliveries, and the state needed to route them.
 pub(crate) struct Outbox {
     pub(crate) records: Records,
     pub(crate) queue: state::queue::RunQueue,
@@ -136,31 +135,31 @@ impl Outbox {
         })
     }
 
-    /// Which life of another shard channels go to. All shards are in their first until one is
-    /// recovered or split, which this state then learns by a command.
+    /// Returns the incarnation of another shard that channels are addressed to. It is the first until a handshake
+    /// reports a later one.
     fn incarnation_of(&self, shard: ShardId) -> Incarnation {
         self.lives.of(shard)
     }
 }
 
-/// What is kept, and what the entry and the command say that are being applied.
+/// The store, and the context of the entry and command being applied.
 pub(crate) struct Records {
     pub(crate) identity: ShardIdentity,
     pub(crate) store: Box<dyn StateStore>,
     pub(crate) meta: Meta,
     pub(crate) limits: ShardLimits,
-    /// The version of what scripts mean that is in force here (`vm::semantics`). What an earlier one did otherwise
-    /// is still done so below it: replicas have to compute the same from what an earlier program logged.
+    /// The active semantics version (`vm::semantics`). Old behaviour remains under old versions, because replicas must
+    /// compute the same state from old logs.
     pub(crate) semantics: u32,
-    /// No record of a message that is no step is older: lets most commands skip the look.
+    /// A lower bound for the creation time of message records outside history, which lets most commands skip trimming.
     pub(crate) oldest_message_ms: u64,
     pub(crate) expiry: requests::NextExpiry,
     pub(crate) observed: bool,
-    /// What happened and was not taken yet, where somebody watches.
+    /// Events not yet taken, if event collection is enabled.
     pub(crate) events: Option<Vec<Event>>,
     pub(crate) now_ms: u64,
     pub(crate) entropy: [u8; 16],
-    /// Instructions of the command.
+    /// Instructions charged to the current command.
     pub(crate) spent: u64,
     /// The budget of a command under fair scheduling; `None` if the run queue is strictly FIFO.
     pub(crate) share: Option<u64>,
@@ -172,39 +171,39 @@ pub(crate) struct Records {
     pub(crate) surcharge: u64,
     pub(crate) quotas: Table<Namespace, QuotaRecord>,
     pub(crate) actions: Vec<Action>,
-    /// What the command tells calls that get no reply.
+    /// Error replies that the current command owes to calls that will never be answered.
     pub(crate) refusals: Vec<Message>,
     pub(crate) watched: Option<Watched>,
     #[cfg(feature = "mutants")]
     pub(crate) mutant: Option<Mutant>,
 }
 
-/// A door request whose progress its command reports.
+/// The gateway request whose progress the current command reports.
 pub(crate) struct Watched {
     message: MessageId,
     instance: Option<Address>,
     progress: Progress,
-    /// Whether its sender hears that it was turned away.
+    /// Whether its sender would receive a rejection.
     is_told: bool,
-    /// Why the request is turned away after all.
+    /// A rejection that occurred during delivery.
     refusal: Option<Refusal>,
 }
 
-/// A seeded bug: proof that the simulation finds it.
+/// A seeded bug, used to prove that the simulation detects it.
 #[cfg(feature = "mutants")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutant {
-    /// Takes parcels of a channel again.
+    /// Accepts duplicate parcels.
     SkipChannelDedup,
-    /// Takes requests of a door again.
+    /// Accepts duplicate gateway requests.
     SkipDoorDedup,
-    /// Forgets the rest of the run queue when an entry ends.
+    /// Drops the rest of the run queue at the end of an entry.
     ForgetQueue,
-    /// Mixes something of the replica into chance.
+    /// Mixes a replica-specific value into the entropy.
     ForeignEntropy(u8),
-    /// Forgets parcels of a channel before they are acknowledged.
+    /// Deletes parcels before they are acknowledged.
     AckEarly,
-    /// Restores a backup without what came between its state and its cut.
+    /// Restores a backup without the entries between its state and its cut.
     ForgetTail,
 }
 
@@ -250,12 +249,12 @@ impl Records {
         crate::address::shard_of(address, self.identity.shard_count)
     }
 
-    /// Whether an address lives in this shard.
+    /// Returns whether this shard owns the address.
     pub(crate) fn is_home_of(&self, address: &Address) -> bool {
         self.shard_of(address) == self.identity.shard
     }
 
-    /// The next hybrid time.
+    /// Advances and returns the hybrid time.
     pub(crate) fn tick(&mut self) -> HybridTime {
         self.meta.hybrid = self.meta.hybrid.tick(self.now_ms);
         self.meta.hybrid
@@ -285,21 +284,23 @@ impl Records {
 }
 
 impl Shard {
-    /// Reads the state from the store; empty where nothing was applied yet. Runs scripts. A store of
-    /// an earlier incarnation than `identity` names is opened as it is: [`Shard::awaits_life`] then.
+    /// Opens a shard with the script engine. An empty store gives an empty shard.
+    ///
+    /// A store from an earlier incarnation than `identity` is opened unchanged, and [`Shard::awaits_life`] returns
+    /// true.
     ///
     /// # Errors
     ///
-    /// The store's, a corrupt record, or a store of another shard.
+    /// Fails if the store fails, a record is corrupt, or the store belongs to another shard.
     pub fn open(identity: ShardIdentity, store: Box<dyn StateStore>) -> Result<Shard, ShardError> {
         Shard::open_with(identity, store, Arc::new(ScriptEngine))
     }
 
-    /// As [`Shard::open`], with another engine than that of scripts.
+    /// Like [`Shard::open`], with a custom engine.
     ///
     /// # Errors
     ///
-    /// As of [`Shard::open`].
+    /// See [`Shard::open`].
     pub fn open_with(
         identity: ShardIdentity,
         store: Box<dyn StateStore>,
@@ -307,7 +308,7 @@ impl Shard {
     ) -> Result<Shard, ShardError> {
         let meta = match store.get(&[keys::META])? {
             Some(bytes) => decode(&[keys::META], &bytes)?,
-            // A log begins with the first life, whichever it has come to.
+            // Every log starts in the first incarnation, regardless of the current one.
             None => Meta::new(ShardIdentity {
                 incarnation: state::lives::FIRST,
                 ..identity
@@ -336,26 +337,24 @@ impl Shard {
         })
     }
 
-    /// Whether turns and ends of runs are told as actions. Only a leader's are of use, and they
-    /// cost; everything else is told always.
+    /// Enables or disables the actions that report turns and ends of runs. They are costly and only a leader needs
+    /// them. Other actions are always produced.
     pub fn observe(&mut self, observed: bool) {
         self.workers.outbox.records.observed = observed;
     }
 
-    /// How many bytes of memory the instances may take that stay decoded, from the next entry on.
-    /// Nothing but speed depends on it.
+    /// Sets the memory budget for decoded instances, from the next entry on. It affects only speed.
     pub fn keep_hot(&mut self, bytes_max: usize) {
         self.workers.hot_bytes_max = bytes_max;
     }
 
-    /// About how many bytes of memory they take.
+    /// Returns the approximate memory used by decoded instances, in bytes.
     #[must_use]
     pub fn hot_bytes(&self) -> usize {
         self.workers.hot.bytes()
     }
 
-    /// Seeds a bug in every shard that this process opens from now on: for whoever does not open
-    /// them itself.
+    /// Seeds a bug in every shard that this process opens from now on, for tests that do not open shards themselves.
     #[cfg(feature = "mutants")]
     pub fn mutate_all(mutant: Option<Mutant>) {
         *every_shard() = mutant;
@@ -367,11 +366,12 @@ impl Shard {
         self.workers.outbox.records.mutant = mutant;
     }
 
-    /// What a new leader owes: derived from state, so that no action of an earlier leader is needed.
+    /// Derives the actions that a new leader must perform from the state, so that none of an earlier leader's are
+    /// needed.
     ///
     /// # Errors
     ///
-    /// The store's, or a corrupt record.
+    /// Fails if the store fails or a record is corrupt.
     pub fn rebuild_actions(&self) -> Result<Vec<Action>, ShardError> {
         let mut actions = Vec::new();
         if self.agreement.is_stopped() || self.awaits_life() {
@@ -386,7 +386,7 @@ impl Shard {
         }
         actions.extend(self.workers.services.owed());
         actions.extend(self.workers.dispatchers.owed(store)?);
-        // Not the first of the index: a later timer is announced only where it is due before this.
+        // Use the cached bound, not the index: a later timer is announced only if it is due before that bound.
         if let Some(at_ms) = self.workers.timers.earliest_ms() {
             actions.push(Action::Timer { at_ms });
         }
@@ -396,7 +396,7 @@ impl Shard {
         Ok(actions)
     }
 
-    /// The hash of the state, equal on all replicas that applied the same entries.
+    /// Returns the state hash, which is equal on all replicas that applied the same entries.
     #[must_use]
     pub fn state_hash(&self) -> StateHash {
         let (outbox, records) = (&self.workers.outbox, &self.workers.outbox.records);
@@ -427,60 +427,60 @@ impl Shard {
         StateHash(*hasher.finalize().as_bytes())
     }
 
-    /// Instructions that the last command was charged.
+    /// Returns the instructions charged to the last command.
     #[must_use]
     pub fn spent(&self) -> u64 {
         self.workers.outbox.records.spent
     }
 
-    /// Which shard this is.
+    /// Returns the shard's identity.
     #[must_use]
     pub fn identity(&self) -> &ShardIdentity {
         &self.workers.outbox.records.identity
     }
 
-    /// The limits in force.
+    /// Returns the active limits.
     #[must_use]
     pub fn limits(&self) -> &ShardLimits {
         &self.workers.outbox.records.limits
     }
 
-    /// The last verdict of its replicas on its state.
+    /// Returns the replicas' last verdict on the state.
     #[must_use]
     pub fn agreement(&self) -> &Agreement {
         &self.agreement
     }
 
-    /// Shard time of the last entry, in milliseconds.
+    /// Returns the shard time of the last entry, in milliseconds.
     #[must_use]
     pub fn time_ms(&self) -> u64 {
         self.workers.outbox.records.meta.time_ms
     }
 
-    /// The store, for the adapter's own keys and for closing units.
+    /// Returns the store, for writing the adapter's own keys and committing units.
     pub fn store_mut(&mut self) -> &mut dyn StateStore {
         &mut *self.workers.outbox.records.store
     }
 
-    /// The store, for reading.
+    /// Returns the store for reading.
     #[must_use]
     pub fn store(&self) -> &dyn StateStore {
         &*self.workers.outbox.records.store
     }
 
-    /// Gives the store back, to install a snapshot into it and open it anew.
+    /// Releases the store, so that a snapshot can be installed before the shard is reopened.
     #[must_use]
     pub fn into_store(self) -> Box<dyn StateStore> {
         self.workers.outbox.records.store
     }
 }
 
-/// All pairs of a family.
+/// Reads all pairs of a key family.
 fn scan_all(store: &dyn StateRead, family: u8) -> Result<Vec<Pair>, StoreError> {
     scan_range(store, vec![family], &[family + 1])
 }
 
-/// All pairs of a range, read in pages.
+/// Reads all pairs of a range, in pages.
 fn scan_range(
     store: &dyn StateRead,
     mut from: Vec<u8>,

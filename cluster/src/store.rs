@@ -1,9 +1,8 @@
-//! The state store port: where a group keeps its state, as ordered bytes.
+//! The state store port: an ordered key-value store for the state of a group.
 //!
-//! Before it: `Shard::apply`, which puts and deletes and then closes a unit per log index.
-//! After it: an adapter (`memory` here, fjall in `cluster-store`), which makes units durable later.
-//! Guarantees: a unit is visible whole or not at all, and what survives a crash is a prefix of the
-//! units. Leaves to others: what the bytes mean, and the log that replays what a crash lost.
+//! Changes are committed in units, one per log index, and become durable later. A unit is visible completely or not at
+//! all, and a crash preserves a prefix of the units; the log replays the rest. The adapters are `memory` here and fjall
+//! in `cluster-store`.
 
 #[cfg(any(test, feature = "conformance"))]
 pub mod conformance;
@@ -27,23 +26,23 @@ pub use unit::Unit;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GroupId(pub u32);
 
-/// Marks the groups whose content was set aside.
+/// The bit that marks a group's quarantined content.
 const ASIDE: u32 = 1 << 31;
 
 impl GroupId {
-    /// Where this group's content is kept once it is set aside.
+    /// Returns the id under which this group's content is set aside.
     #[must_use]
     pub const fn aside(self) -> GroupId {
         GroupId(self.0 | ASIDE)
     }
 
-    /// Whether this is content that was set aside. It is read, and never written.
+    /// Returns whether this is set-aside content, which is read-only.
     #[must_use]
     pub const fn is_aside(self) -> bool {
         self.0 & ASIDE != 0
     }
 
-    /// The group whose content this is or was.
+    /// Returns the group that this content belongs or belonged to.
     #[must_use]
     pub const fn home(self) -> GroupId {
         GroupId(self.0 & !ASIDE)
@@ -59,14 +58,14 @@ impl std::fmt::Display for GroupId {
 /// A key and its value.
 pub type Pair = (Bytes, Bytes);
 
-/// Reading ordered bytes. All ranges are `from ≤ key < until`; without `until` they are open.
+/// Ordered reads. All ranges are `from ≤ key < until`, or unbounded without `until`.
 ///
-/// Keys are compared as bytes. One call sees one moment; two calls may see two.
+/// Keys are compared as bytes. Each call is consistent in itself, but two calls may see different states.
 pub trait StateRead {
-    /// The value of `key`.
+    /// Returns the value of `key`.
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError>;
 
-    /// The first `limit` pairs of the range, ascending.
+    /// Returns the first `limit` pairs of the range, ascending.
     fn scan(
         &self,
         from: &[u8],
@@ -74,7 +73,7 @@ pub trait StateRead {
         limit: usize,
     ) -> Result<Vec<Pair>, StoreError>;
 
-    /// The last `limit` pairs of the same range, descending.
+    /// Returns the last `limit` pairs of the range, descending.
     fn scan_back(
         &self,
         from: &[u8],
@@ -83,70 +82,70 @@ pub trait StateRead {
     ) -> Result<Vec<Pair>, StoreError>;
 }
 
-/// Ordered bytes → bytes of one group, changed in atomic units named by the log index that made
-/// them. Reading through it sees every put, also those of the open unit.
+/// The store of one group, changed in atomic units that are numbered by log index. Reads see all writes, including
+/// those of the open unit.
 ///
-/// After opening, `committed() == flushed()`: what was not flushed is the log's to replay. Dropping
-/// a store without [`StateStore::flush`] forgets what is not flushed, as a crash does.
+/// After opening, `committed() == flushed()`, and the log must replay the rest. Dropping a store without
+/// [`StateStore::flush`] loses unflushed units, as a crash does.
 pub trait StateStore: StateRead + Send {
-    /// Sets `key` in the open unit. Keys are 1 to [`KEY_BYTES_MAX`] bytes, values at most
-    /// [`VALUE_BYTES_MAX`]; a pair outside is reported by the commit.
+    /// Sets `key` in the open unit. Keys have 1 to [`KEY_BYTES_MAX`] bytes, and values at most [`VALUE_BYTES_MAX`]. The
+    /// commit reports a violation.
     fn put(&mut self, key: &[u8], value: Bytes);
 
-    /// As [`StateStore::put`], for a key that is not there, the open unit included: where it is deleted before
-    /// it is durable, the disk never hears of it. A key that is there all the same may stay behind.
+    /// Like [`StateStore::put`], for a key that does not exist, even in the open unit. If it is deleted before it is
+    /// durable, it never reaches the disk. If the key did exist, its old value may survive that deletion.
     fn put_new(&mut self, key: &[u8], value: Bytes);
 
-    /// Removes `key` in the open unit; nothing happens where it is not there.
+    /// Removes `key` in the open unit, if it exists.
     fn delete(&mut self, key: &[u8]);
 
-    /// Closes the open unit: everything since the last commit belongs to log index `index`.
-    /// Visible at once, durable later, in order. A unit may be empty.
+    /// Commits the open unit, which may be empty, as log index `index`. It is visible immediately and becomes durable
+    /// later, in order.
     ///
     /// # Errors
     ///
-    /// `Closed` for content that was set aside, `IndexBack` unless `index > committed()`, `Limit` if a pair since the last commit or
-    /// rollback was outside its limits (both leave the unit open), `Poisoned` after a write failed, `Closed` where the group was removed.
+    /// `IndexBack` unless `index > committed()`, and `Limit` if the unit had an oversized pair; both leave the unit
+    /// open. `Poisoned` after a failed write, and `Closed` if the group was removed or is set aside.
     fn commit(&mut self, index: u64) -> Result<(), StoreError>;
 
-    /// Forgets the open unit.
+    /// Discards the open unit.
     fn rollback(&mut self);
 
-    /// Index of the last visible unit; 0 before the first.
+    /// Returns the index of the last visible unit; 0 before the first.
     fn committed(&self) -> u64;
 
-    /// Index of the last durable unit. The log may be purged up to it. It only grows, except by
-    /// [`StateStore::replace`].
+    /// Returns the index of the last durable unit, up to which the log may be purged. Only [`StateStore::replace`] can
+    /// decrease it.
     fn flushed(&self) -> u64;
 
-    /// Bytes of keys and values that are visible but not durable yet: how far the disk is behind.
+    /// Returns the bytes of keys and values that are visible but not yet durable.
     fn unflushed_bytes(&self) -> u64;
 
-    /// Asks that everything committed become durable soon; returns at once.
+    /// Requests a flush of all committed units, without waiting for it.
     fn request_flush(&mut self);
 
-    /// Makes everything committed durable and waits for it.
+    /// Makes all committed units durable, and waits for that.
     ///
     /// # Errors
     ///
-    /// `Poisoned` where a write failed, `Closed` where the group was removed.
+    /// `Poisoned` if a write failed, `Closed` if the group was removed.
     fn flush(&mut self) -> Result<(), StoreError>;
 
-    /// Ends this opening, as dropping it does: what is not flushed is forgotten, later calls answer
-    /// `Closed`, and the group can be opened again.
+    /// Closes the store, as dropping it does. Unflushed units are lost, later calls return `Closed`, and the group can
+    /// be opened again.
     fn close(&mut self);
 
-    /// A read-only handle for queries beside the applying thread.
+    /// Returns a read-only handle for queries on other threads.
     fn reader(&self) -> Arc<dyn StateReader>;
 
-    /// Installs a snapshot: forgets the open unit and replaces the content by `pairs` (ascending
-    /// keys, none twice) as of `index`, which may be below `committed()`. When it returns, the new
-    /// content is durable and `committed() == flushed() == index`.
+    /// Installs a snapshot: discards the open unit and replaces the content with `pairs` (strictly ascending keys) as
+    /// of `index`, which may be below `committed()`. On return, the content is durable and `committed() == flushed() ==
+    /// index`.
     ///
     /// # Errors
     ///
-    /// The first error of `pairs` ends it; then, and after a crash in the middle, the old content
-    /// is there, never a mix. `Order` where keys do not ascend.
+    /// The first error of `pairs`, or `Order` if the keys do not ascend. After an error or a crash, the old content
+    /// remains intact.
     fn replace(
         &mut self,
         index: u64,
@@ -154,64 +153,62 @@ pub trait StateStore: StateRead + Send {
     ) -> Result<(), StoreError>;
 }
 
-/// Reads beside the applying thread: each call sees whole committed units only, all of them up to
-/// one index. Answers `Closed` once its store is gone.
+/// A reader for threads other than the applying one. Each call sees all committed units up to one index, and no others.
+/// Returns `Closed` once its store is closed.
 pub trait StateReader: StateRead + Send + Sync {
-    /// Index of the last unit that a read started now would see.
+    /// Returns the index of the last unit that a read would see now.
     fn committed(&self) -> u64;
 
-    /// The durable content as of one index, for a snapshot. The index is at least what the store's
-    /// `flushed()` was before the call, and `flushed()` is at least the index after it. Later changes,
-    /// also a replacement, do not show in it. May wait for what the disk is writing, so it is no call for
-    /// the applying thread.
+    /// Returns an immutable view of the durable content, for a snapshot.
+    ///
+    /// Its index is at least the store's `flushed()` before the call, and at most `flushed()` after it. The call may
+    /// wait for disk writes, so the applying thread must not make it.
     ///
     /// # Errors
     ///
-    /// `Closed` where the store is gone, `Io` or `Corrupt` where its index cannot be read.
+    /// `Closed` if the store is closed, `Io` or `Corrupt` if its index cannot be read.
     fn view(&self) -> Result<Box<dyn StoreView>, StoreError>;
 }
 
 /// The content of a group as of one durable index. It may keep the node's files open: drop it
 /// before the node is opened again in the same process.
 pub trait StoreView: StateRead + Send + Sync {
-    /// The log index of the last unit in it; 0 for a group without any.
+    /// Returns the log index of its last unit; 0 if the group has none.
     fn index(&self) -> u64;
 
-    /// The pairs that follow the key `after` (the first ones without it), ascending, until
-    /// `bytes_max` bytes of keys and values are reached; at least one. Empty at the end.
+    /// Returns the pairs after the key `after`, ascending, until they reach `bytes_max` bytes. Returns at least one
+    /// pair, except at the end.
     fn page(&self, after: Option<&[u8]>, bytes_max: usize) -> Result<Vec<Pair>, StoreError>;
 }
 
-/// All groups of a node.
+/// The stores of all groups on a node.
 pub trait StoreProvider: Send + Sync {
-    /// Opens the store of a group, empty where it was never written.
+    /// Opens the store of a group, which is empty if it was never written.
     ///
     /// # Errors
     ///
-    /// `InUse` while the group is open, `Corrupt` or `Io` where its data cannot be read.
+    /// `InUse` while the group is open, `Corrupt` or `Io` if its data cannot be read.
     fn open(&self, group: GroupId) -> Result<Box<dyn StateStore>, StoreError>;
 
-    /// Removes a group's content for good; nothing happens where there is none. A store that is
-    /// still open is closed by it.
+    /// Permanently removes a group's content, if any, and closes its open store.
     fn remove(&self, group: GroupId) -> Result<(), StoreError>;
 
-    /// Keeps a group's durable content under [`GroupId::aside`], as evidence that can be opened and
-    /// read but not changed, and leaves the group empty. What was set aside before is removed, and a
-    /// store that is still open is closed. False where the group has no durable content; then
-    /// nothing changes.
+    /// Moves a group's durable content to [`GroupId::aside`] as read-only evidence, and leaves the group empty.
+    ///
+    /// Replaces any content set aside before, and closes the open store. Returns false and changes nothing if the group
+    /// has no durable content.
     fn set_aside(&self, group: GroupId) -> Result<bool, StoreError>;
 
-    /// Bytes of keys and values of all open groups that are visible but not durable yet: how far the
-    /// disk of the node is behind, and about half of the memory that this takes. Never waits; 0 once a write
-    /// failed, because nothing is taken any more then.
+    /// Returns the unflushed bytes of all open groups, which occupy about twice as much memory. Never blocks. Returns 0
+    /// after a failed write, because no more writes are accepted.
     fn unflushed_bytes(&self) -> u64;
 
-    /// Why the stored content of a group is known to be damaged: a read failed its checksum, or a file is missing.
-    /// The answer lasts until the content is removed or set aside. A provider without files never has one.
+    /// Returns the reason if a group's content is known to be damaged: a checksum failed, or a file is missing. The
+    /// reason persists until the content is removed or set aside. A provider without files never has one.
     fn damage(&self, _group: GroupId) -> Option<Arc<str>> {
         None
     }
 
-    /// The groups that have durable content, those set aside last, ascending.
+    /// Returns the groups that have durable content, ascending, with set-aside ones last.
     fn groups(&self) -> Result<Vec<GroupId>, StoreError>;
 }

@@ -1,9 +1,6 @@
-//! The state machine of the system group: members, shard map, programs, names, settings.
+//! The state machine of the system group: members, shard map, programs, names and settings.
 //!
-//! Before it: the door (deploy), bootstrap and the placement controller, which propose commands.
-//! After it: every node, which reads [`SystemState`]; the controller, which carries moves out.
-//! Guarantees: `apply` is the only mutator, closed over its own state, equal on every replica.
-//! Leaves to others: who is alive (not logged), moving data, installing programs in shards.
+//! Only `apply` changes the state, and it is deterministic. Node liveness is not part of it.
 
 mod command;
 mod members;
@@ -29,29 +26,29 @@ use crate::entries::outcome::{Refusal, StateHash};
 use crate::message::ProgramId;
 use crate::store::StateStore;
 
-/// The system group's state over its store.
+/// The state of the system group, backed by its store.
 pub struct System {
     state: SystemState,
     store: Box<dyn StateStore>,
 }
 
 impl System {
-    /// Reads the state from the store; empty where nothing was applied yet.
+    /// Opens the system group. An empty store gives an empty state.
     ///
     /// # Errors
     ///
-    /// The store's, and `Corrupt` for records that this version cannot read.
+    /// Fails if the store fails or a record is corrupt.
     pub fn open(store: Box<dyn StateStore>) -> Result<System, SystemError> {
         let state = state::load(&*store)?;
         Ok(System { state, store })
     }
 
-    /// Applies one entry. The caller then adds its own keys (below
-    /// [`crate::keys::ADAPTER_PREFIX`]) and commits the unit under the entry's index.
+    /// Applies one entry. The caller then adds its own keys (under [`crate::keys::ADAPTER_PREFIX`]) and commits the
+    /// unit with the entry's index.
     ///
     /// # Errors
     ///
-    /// The store's. A command that cannot be done is no error but refused in its outcome.
+    /// Fails if the store fails. An invalid command is rejected in its outcome instead.
     pub fn apply(&mut self, entry: &SystemEntry) -> Result<Vec<SystemOutcome>, SystemError> {
         let now_ms = entry.stamp.time_ms.max(self.state.time_ms);
         self.state.time_ms = now_ms;
@@ -106,7 +103,7 @@ impl System {
                 from,
             } => shards::recover(&mut self.state, store, (*shard, *incarnation), *from),
             SystemCommand::RaiseSemantics { to } => members::raise_semantics(&mut self.state, *to),
-            SystemCommand::Place(places) => shards::place(&mut self.state, store, places),
+            SystemCommand::Place(places) => shards::set_placements(&mut self.state, store, places),
             SystemCommand::KnowReplica {
                 shard,
                 node,
@@ -118,49 +115,49 @@ impl System {
         }
     }
 
-    /// Makes the state that of another cluster, which goes on from it on one node. The caller closes the unit.
+    /// Converts the state to that of a restored cluster with one node. The caller commits the unit.
     ///
     /// # Errors
     ///
-    /// The store's.
+    /// Fails if the store fails.
     pub fn restore(&mut self, restored: &Restored) -> Result<(), SystemError> {
         restored::apply(&mut self.state, &mut *self.store, restored);
         state::save_meta(&self.state, &mut *self.store)
     }
 
-    /// What is known now.
+    /// Returns the current state.
     #[must_use]
     pub fn state(&self) -> &SystemState {
         &self.state
     }
 
-    /// The bytes of a program.
+    /// Returns an encoded program.
     ///
     /// # Errors
     ///
-    /// The store's.
+    /// Fails if the store fails.
     pub fn program(&self, program: ProgramId) -> Result<Option<bytes::Bytes>, SystemError> {
         programs::read(&*self.store, program)
     }
 
-    /// The hash of the state, equal on all replicas that applied the same entries.
+    /// Returns the state hash, which is equal on all replicas that applied the same entries.
     #[must_use]
     pub fn state_hash(&self) -> StateHash {
         self.state.hash()
     }
 
-    /// The store, for the adapter's own keys and for closing units.
+    /// Returns the store, for writing the adapter's own keys and committing units.
     pub fn store_mut(&mut self) -> &mut dyn StateStore {
         &mut *self.store
     }
 
-    /// The store, for reading.
+    /// Returns the store for reading.
     #[must_use]
     pub fn store(&self) -> &dyn StateStore {
         &*self.store
     }
 
-    /// Gives the store back, to install a snapshot into it and open it anew.
+    /// Releases the store, so that a snapshot can be installed before the group is reopened.
     #[must_use]
     pub fn into_store(self) -> Box<dyn StateStore> {
         self.store

@@ -15,11 +15,12 @@ use crate::record::{InstanceRecord, InstanceStatus};
 use crate::store::StateRead;
 use crate::{large, query};
 
-/// What a node waits for; none if it can continue by itself, or that is not known. `program` loads a program.
+/// Returns the waits of a blocked node, or `None` if it can continue or its status is unknown. `program` loads a
+/// program.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn read(
     reader: &dyn StateRead,
     node: &Node,
@@ -109,7 +110,7 @@ fn blocked_run(
     }))
 }
 
-/// The calls among the first messages of a mailbox, with their callers.
+/// Returns the calls among the first messages of a mailbox, with their callers.
 fn calls_in_mailbox(
     reader: &dyn StateRead,
     record: &InstanceRecord,
@@ -124,7 +125,7 @@ fn calls_in_mailbox(
     Ok(calls)
 }
 
-/// The gate at which a run waits, or of which it holds a slot.
+/// Returns the limiter at which a run waits or holds a slot.
 fn gate_of(reader: &dyn StateRead, record: &InstanceRecord) -> Result<Option<Node>, QueryError> {
     let key = keys::place(record.slot);
     let Some(bytes) = reader.get(&key)? else {
@@ -157,7 +158,7 @@ fn full_gate(
     let mut blocked = Blocked::default();
     for (_, run) in &gate.inside {
         let key = keys::slot_holder(run);
-        // A run that got its slot before semantics version 4 is not known by its address.
+        // The address of a run that got its slot before semantics version 4 is not stored.
         let Some(bytes) = reader.get(&key)? else {
             return Ok(None);
         };

@@ -1,7 +1,7 @@
-//! The search through the wait-for graph. A run is deadlocked if every node that it can reach is blocked.
+//! Searches the wait-for graph. A run is deadlocked if every node that it can reach is blocked.
 //!
-//! The search stops at the first node that can continue, so it takes few reads if there is no deadlock. It also gives up
-//! if it does not find the receiver of a call nearby: a deadlock may go unreported, but none is made up.
+//! The search stops at the first node that can continue, so it needs few reads if there is no deadlock. It also stops
+//! if it cannot find the receiver of a call nearby. A deadlock may therefore be missed, but is never reported falsely.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -10,41 +10,41 @@ use vm::CallId;
 
 use super::{Blocked, Node, Wait};
 
-/// Nodes that are read at most to find the receiver of one call.
+/// The maximum number of nodes read to find the receiver of one call.
 const READS_PER_CALL: usize = 32;
 
-/// Runs that a description names at most.
+/// The maximum number of runs named in a description.
 const NAMED_MAX: usize = 8;
 
-/// What a search needs next.
+/// The next step of a search.
 #[derive(Debug)]
 pub enum Step {
     /// Read this node, and pass it to [`Search::add`].
     Read(Node),
-    /// It is over.
+    /// The search is complete.
     Done(Option<Deadlock>),
 }
 
 /// Runs that wait for each other. The reads of a search are not atomic: only two equal results prove it.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Deadlock {
-    /// One chain of waits, from the instance in question until a node repeats.
+    /// One chain of waits, from the inspected instance to the first repeated node.
     chain: Vec<Node>,
-    /// All nodes that it waits for, with their steps.
+    /// All reachable nodes, with their steps.
     steps: BTreeMap<Node, u64>,
 }
 
-/// The state of a search that begins at one instance.
+/// The state of a search from one instance.
 pub struct Search {
     start: Node,
     read: BTreeMap<Node, Option<Blocked>>,
     callees: BTreeMap<CallId, Node>,
-    /// The runs that wait at gates, by their stories.
+    /// The runs queued at limiters, by story.
     queued: BTreeMap<MessageId, Vec<Node>>,
-    /// Where the receiver of a call may be, the most likely first.
+    /// Possible receivers of a call, most likely first.
     candidates: VecDeque<Node>,
     reads_left: usize,
-    /// Waits that have to be shown to be stuck, with who waits.
+    /// Waits not yet shown to be blocked, each with the waiting node.
     open: Vec<(Option<Node>, Wait)>,
     reached: BTreeMap<Node, u64>,
     /// The first node that each one waits for.
@@ -52,7 +52,7 @@ pub struct Search {
 }
 
 impl Search {
-    /// A search for a deadlock that an instance is part of, or waits for.
+    /// Creates a search for a deadlock that the instance is part of or waits for.
     #[must_use]
     pub fn new(instance: Address) -> Search {
         let start = Node::Instance(instance);
@@ -69,7 +69,7 @@ impl Search {
         }
     }
 
-    /// Takes what was read of a node.
+    /// Adds the result of reading a node.
     pub fn add(&mut self, node: Node, blocked: Option<Blocked>) {
         if let Some(blocked) = &blocked {
             self.callees
@@ -105,7 +105,7 @@ impl Search {
                 Some(None) => return Step::Done(None),
                 Some(Some(blocked)) => blocked,
             };
-            // The gate has admitted this run, and its reply is on the way.
+            // The limiter has admitted this run, and its reply is in flight.
             let holds =
                 |wait: &Wait| matches!(wait, Wait::For(holder) if Some(holder) == from.as_ref());
             if matches!(node, Node::Gate(..)) && blocked.waits.iter().any(holds) {
@@ -125,7 +125,7 @@ impl Search {
         Step::Done(Some(self.deadlock()))
     }
 
-    /// The next node that may have received a call of `caller`.
+    /// Returns the next node that may have received a call from `caller`.
     fn next_candidate(&mut self, caller: Option<&Node>) -> Step {
         // A call and the run that it starts belong to one story. Most other runs in a queue are bystanders.
         let story = caller.and_then(|caller| self.read.get(caller)?.as_ref()?.story);
@@ -159,7 +159,7 @@ impl Search {
 }
 
 impl std::fmt::Display for Deadlock {
-    /// Keys of other workers are left out, because whoever may read this instance may not be allowed to read those.
+    /// Omits the keys of other workers, which the reader of this instance may not be authorized to see.
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Some((first, rest)) = self.chain.split_first() else {
             return Ok(());

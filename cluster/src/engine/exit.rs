@@ -1,8 +1,7 @@
-//! What a parent is told when a child has ended: a message, or the reply to the call that waits for it.
+//! Builds the values that report the end of a run to its parent or callers.
 //!
-//! Before it: the end of a run. After it: the parent's mailbox, or its call.
-//! Guarantees: the message is `{ type: "exit", child, status, result?, error? }`, a value of the language.
-//! Leaves to others: who is told.
+//! A watching parent receives the message `{ type: "exit", child, status, result?, error? }`. A parent that called the
+//! child receives a reply.
 
 use transport::Address;
 use vm::Data;
@@ -15,10 +14,10 @@ use crate::limits::{BODY_BYTES_MAX, FAILURE_TEXT_BYTES_MAX};
 use crate::message::Body;
 use crate::record::{Failure, InstanceStatus};
 
-/// The largest value of a failure that is stored, as JSON. A step has room for it beside its input and the error's text.
+/// The maximum JSON size of a stored failure value. It fits into a history step beside the input and the error message.
 const VALUE_BYTES_MAX: usize = FAILURE_TEXT_BYTES_MAX / 2;
 
-/// The notice of an end.
+/// Builds the `exit` message for a watching parent.
 pub(crate) fn notice(
     child: &Address,
     status: InstanceStatus,
@@ -44,22 +43,22 @@ pub(crate) fn notice(
     }
     let without_result = properties.clone();
     let data = Data::object(properties).unwrap_or_else(|_| {
-        // A result that nests as deep as a value can has no room in an object around it.
+        // A result at the maximum nesting depth cannot be wrapped in an object.
         let mut flat = without_result;
         flat.remove(&Text::from("result"));
-        Data::object(flat).expect("an object of texts is flat")
+        Data::object(flat).expect("an object of strings is flat")
     });
     Body::from_data(data)
 }
 
-/// What a call for a child gets where that completed. As of any call, an answer without a value is `null`.
+/// Builds the reply for a child that completed. As in any call, a missing value becomes `null`.
 pub(crate) fn reply(result: Option<&Body>) -> Body {
     let is_value = |result: &&Body| !matches!(result.data(), Ok(Data::Undefined));
     let null = || Body::from_data(Data::Null);
     result.filter(is_value).cloned().unwrap_or_else(null)
 }
 
-/// What a call for a child gets where that did not complete: an error value, which no result can be.
+/// Builds the reply for a child that did not complete: an error value, which a result can never be.
 pub(crate) fn refusal(child: &Address, error: Option<&Thrown>) -> Body {
     let ended = || Failure::new(codes::KILLED, format!("{child} was killed")).into();
     let thrown = error.cloned().unwrap_or_else(ended);
@@ -73,16 +72,16 @@ pub(crate) fn refusal(child: &Address, error: Option<&Thrown>) -> Body {
     error_with(properties, thrown.value)
 }
 
-/// An error value, with the value of the failure where that can be told.
+/// Builds an error value that includes the failure's value, if that can be sent.
 fn error_with(mut properties: PropertyTable<Data>, value: Option<Data>) -> Body {
     if let Some(value) = value.filter(can_be_told) {
         properties.insert("value".into(), value);
     }
     let error = Data::error(ErrorKind::Error, properties);
-    Body::from_data(error.expect("a value that can be told has room in an error"))
+    Body::from_data(error.expect("a sendable value fits into an error"))
 }
 
-/// What a call gets that its worker does not answer: an error that may pass, because the worker may be mended.
+/// Builds the error for a call that its worker will never answer. It is retryable, because the worker may be fixed.
 pub(crate) fn no_reply(by: &Address, why: &Thrown) -> Body {
     let Failure { code, message, .. } = &why.failure;
     let mut properties: PropertyTable<Data> = PropertyTable::default();
@@ -95,8 +94,8 @@ pub(crate) fn no_reply(by: &Address, why: &Thrown) -> Body {
     error_with(properties, why.value.clone())
 }
 
-/// What a watcher is told of a failure: the value that `fail` was given, where a message can hold it, or
-/// `{ code, message }`.
+/// Returns the error that a watching parent receives: the value passed to `fail` if it can be sent, otherwise `{ code,
+/// message }`.
 pub(crate) fn error(thrown: &Thrown, with_value: bool) -> Data {
     let value = thrown.value.clone().filter(|_| with_value);
     value.filter(can_be_told).unwrap_or_else(|| {
@@ -104,11 +103,11 @@ pub(crate) fn error(thrown: &Thrown, with_value: bool) -> Data {
             ("code", Data::text(thrown.failure.code.as_str())),
             ("message", Data::text(thrown.failure.message.as_str())),
         ];
-        Data::object_from(fields).expect("an object of texts is flat")
+        Data::object_from(fields).expect("an object of strings is flat")
     })
 }
 
-/// Stores the value of a failure with it, so that clients can read it.
+/// Adds the thrown value to the stored failure, so that clients can read it.
 pub(super) fn keep_value(thrown: &mut Thrown) {
     let is_value = |value: &&Data| !matches!(value, Data::Undefined | Data::Error(_));
     let Some(value) = thrown.value.as_ref().filter(is_value) else {
@@ -120,7 +119,8 @@ pub(super) fn keep_value(thrown: &mut Thrown) {
         Some(json) => thrown.failure.value = Some(json.into()),
         None => {
             let kib = VALUE_BYTES_MAX / 1024;
-            thrown.failure.message += &format!(" (its value is over {kib} KiB, and is not stored)");
+            thrown.failure.message +=
+                &format!(" (the error value exceeds {kib} KiB and was not stored)");
         }
     }
 }
@@ -130,7 +130,7 @@ fn can_be_told(value: &Data) -> bool {
     let is_nothing = matches!(value, Data::Undefined | Data::Error(_));
     let fits = shape.byte_count as usize <= BODY_BYTES_MAX / 2;
     let is_known_elsewhere = !shape.has_function && !shape.has_symbolic;
-    // It stands in an object, which is one level more.
+    // The value is wrapped in an object, which adds one level of nesting.
     let has_room = Data::object_from([("error", value.clone())]).is_ok();
     !is_nothing && fits && is_known_elsewhere && has_room
 }
@@ -151,7 +151,7 @@ mod tests {
         thrown.value = Some(Data::text("x".repeat(VALUE_BYTES_MAX)));
         keep_value(&mut thrown);
         assert_eq!(thrown.failure.value, None);
-        assert!(thrown.failure.message.contains("over 512 KiB"));
+        assert!(thrown.failure.message.contains("exceeds 512 KiB"));
     }
 
     #[test]

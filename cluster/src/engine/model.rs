@@ -1,8 +1,4 @@
-//! A worker that does what its messages say, for tests and simulations of the core without scripts.
-//!
-//! Before it: tests, which write messages as lists of [`Do`]. After it: the shard, as with scripts.
-//! Guarantees: an engine like any other (pure, total, undone turns), about as fast as can be.
-//! Leaves to others: the language.
+//! A fast engine for tests and simulations. Its workers execute the list of [`Do`] steps in each message.
 
 use std::sync::Arc;
 
@@ -14,43 +10,43 @@ use super::{Context, Effect, End, Engine, Input, Program, Ran, Remarks, Run, Tar
 use crate::message::Body;
 use crate::record::{Failure, KeptState, LabelsRecord};
 
-/// One thing that a model worker does.
+/// One step of a model worker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Do {
-    /// The key of the instance that takes this message, for keyed workers.
+    /// Routes the message to the instance with this key, for keyed workers.
     Key(String),
-    /// Adds to its count.
+    /// Adds to the count.
     Add(i64),
-    /// Sends to a name and perhaps a key.
+    /// Sends to a name and an optional key.
     Send(String, Option<String>, Vec<Do>),
-    /// Sends to its outbox.
+    /// Sends to the outbox.
     Emit(Vec<Do>),
-    /// Sends to who sent this.
+    /// Sends to the sender of this message.
     Reply(Vec<Do>),
-    /// Spawns a child of its own worker, watched or not, and sends it something.
+    /// Spawns a child of the same worker, optionally watched, and sends it a message.
     Spawn(bool, Vec<Do>),
-    /// Ends an instance.
+    /// Kills an instance.
     Kill(String, String),
-    /// Takes no messages for so many milliseconds, then does this.
+    /// Accepts no messages for this many milliseconds, then executes the steps.
     Delay(u64, Vec<Do>),
-    /// Ends with its count as result.
+    /// Completes with the count as the result.
     Complete,
-    /// Fails; what it did stands.
+    /// Fails; earlier effects remain.
     Fail,
-    /// A script error: undone.
+    /// Throws a script error, which rolls the turn back.
     Trap,
-    /// A bug in the engine.
+    /// Panics, like a bug in the engine.
     Panic,
-    /// Ends itself.
+    /// Kills this instance.
     KillSelf,
-    /// Uses so many instructions.
+    /// Uses this many instructions.
     Work(u64),
-    /// A script error until this time, in milliseconds.
+    /// Throws a script error before this time, in milliseconds.
     TrapBefore(u64),
 }
 
 impl Do {
-    /// A message that says this.
+    /// Encodes steps as a message body.
     #[must_use]
     pub fn body(list: &[Do]) -> Body {
         Body::from_bytes(crate::keys::encode_record(list))
@@ -58,7 +54,7 @@ impl Do {
 }
 
 impl Do {
-    /// What a message says; none where it is no list.
+    /// Decodes a message body, or returns `None` if it is not a list of steps.
     #[must_use]
     pub fn read(body: &Body) -> Option<Vec<Do>> {
         read(body).ok()
@@ -74,11 +70,11 @@ pub struct ModelWorker {
     pub daemon: bool,
     /// See [`WorkerFacts`].
     pub keyed: bool,
-    /// Failures in a row that it survives.
+    /// The number of consecutive failures that it survives.
     pub restarts: u32,
     /// See [`WorkerFacts`].
     pub idle_ms: Option<u64>,
-    /// When its runs are started.
+    /// Its schedule.
     pub schedule: Option<vm::schedule::Schedule>,
 }
 
@@ -90,7 +86,7 @@ pub struct ModelProgram {
 }
 
 impl ModelProgram {
-    /// Its bytes, for `Install`.
+    /// Encodes the program for `Install`.
     #[must_use]
     pub fn encode(&self) -> Bytes {
         crate::keys::encode_record(self)
@@ -173,13 +169,13 @@ impl Program for ModelProgram {
     }
 }
 
-/// A run of a model worker: a count, and what it waits for.
+/// A run of a model worker: a count and an optional pending delay.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ModelRun {
     worker: String,
     key: String,
     run: [u8; 16],
-    /// What `Add` added up to.
+    /// The sum of all `Add` steps.
     pub count: i64,
     spawns: u64,
     timers: u64,
@@ -199,7 +195,7 @@ fn give_way() {
 }
 
 impl ModelRun {
-    /// Reads a snapshot, for tests that look at counts.
+    /// Decodes a snapshot, for tests that check counts.
     #[must_use]
     pub fn read(snapshot: &[u8]) -> Option<ModelRun> {
         crate::keys::decode_record(snapshot).ok()
@@ -316,7 +312,7 @@ impl ModelRun {
         ran: &mut Ran,
     ) -> Result<(), Failure> {
         match input {
-            // Its lists read nothing of others.
+            // Model workers have no subscriptions or calls.
             Input::Told { .. } | Input::Progress { .. } => Ok(()),
             Input::Cancel => {
                 ran.end = End::Failed(Failure::new(vm::CANCELLED, "cancelled").into());
@@ -333,7 +329,7 @@ impl ModelRun {
                 self.perform(&read(config)?, None, context.now_ms, ran)
             }
             Input::Message { body, from, .. } | Input::Reply { body, from, .. } => {
-                // An exit notice is a value of the language, not a list.
+                // An exit notice is a script value, not a list of steps.
                 let list = read(body).unwrap_or_default();
                 self.perform(&list, from, context.now_ms, ran)
             }

@@ -1,8 +1,4 @@
-//! The engine of scripts: `vm` behind the shard's view of an engine.
-//!
-//! Before it: the shard's turns. After it: `vm::turn`.
-//! Guarantees: as of `vm`: pure, total, undone turns; bytes are verified before they run.
-//! Leaves to others: everything that is not about scripts.
+//! Implements the engine traits with `vm`. Programs are verified before they run.
 
 mod migration;
 
@@ -24,18 +20,17 @@ use crate::codes;
 use crate::message::Body;
 use crate::record::{Failure, KeptState, LabelsRecord, StackLine};
 
-/// Runs compiled scripts.
+/// The engine for compiled scripts.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ScriptEngine;
 
 /// A verified program.
 struct Script(Arc<vm::Program>);
 
-/// A run of one of its workers.
 struct ScriptRun {
     program: Arc<vm::Program>,
     worker: vm::Worker,
-    /// The outermost state of a worker with labels, where the last turn has left its block.
+    /// The outermost state of a worker with labels, if the last turn exited its block.
     left: Option<vm::Data>,
 }
 
@@ -49,7 +44,7 @@ impl ScriptRun {
     }
 }
 
-/// What the log holds was checked against the limits of its time; later ones must not refuse it.
+/// Returns limits that reject nothing. Logged data passed the limits of its time, and later limits must not reject it.
 fn no_limits() -> Limits {
     Limits {
         value_bytes: u32::MAX,
@@ -61,26 +56,26 @@ fn no_limits() -> Limits {
     }
 }
 
-/// The program of an encoding that was installed.
+/// Decodes an installed program.
 ///
 /// # Errors
 ///
-/// Bytes that are no program.
+/// Fails if the bytes are not a valid program.
 pub fn decode(program: &[u8]) -> Result<vm::Program, String> {
     vm::Program::decode(program, &no_limits()).map_err(|error| error.to_string())
 }
 
-/// A program that is decoded already, as shards run it.
+/// Wraps an already decoded program for use by a shard.
 #[must_use]
 pub fn decoded(program: Arc<vm::Program>) -> Arc<dyn Program> {
     Arc::new(Script(program))
 }
 
-/// A run between two turns.
+/// Decodes the snapshot of a run.
 ///
 /// # Errors
 ///
-/// Bytes that are no run of the program.
+/// Fails if the bytes are not a run of this program.
 pub fn run(program: &vm::Program, snapshot: &[u8]) -> Result<vm::Worker, String> {
     vm::Worker::decode(snapshot, program, &no_limits()).map_err(|error| error.to_string())
 }

@@ -1,8 +1,6 @@
-//! What only the leader does, after an entry is committed.
+//! Actions that the leader performs after an entry is committed. Followers discard them.
 //!
-//! Before it: `Shard::apply`, on every replica. After it: the leader's driver; the others drop it.
-//! Guarantees: losing an action loses nothing, because `Shard::rebuild_actions` derives what is
-//! still owed from state. Leaves to others: when and how (pumps, timers, the bus).
+//! Losing an action is safe: `Shard::rebuild_actions` derives all outstanding work from the state.
 
 use bytes::Bytes;
 use transport::{Address, Incarnation, MessageId, RunId, ShardId, Stamp};
@@ -12,61 +10,61 @@ use crate::entries::outcome::Outcome;
 use crate::message::Body;
 use crate::record::{InstanceStatus, MessageFate, TurnOutcome};
 
-/// What applying one entry gave.
+/// The result of applying one entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Applied {
-    /// One for each command, in order.
+    /// One outcome per command, in order.
     pub outcomes: Vec<Outcome>,
-    /// What the leader does, in order.
+    /// The leader's actions, in order.
     pub actions: Vec<Action>,
 }
 
-/// One thing for the leader to do.
+/// An action for the leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// Send parcels of a channel. Those before `first` were announced before.
+    /// Send parcels of a channel. Earlier actions covered the parcels before `first`.
     Send(ChannelBatch),
-    /// Propose `TimerFired` when shard time reaches this. Replaces what was armed before.
+    /// Propose `TimerFired` at this time. Replaces the previous timer.
     Timer {
         /// In milliseconds of shard time.
         at_ms: u64,
     },
-    /// Ask an external service or perform a built-in one, then propose `EffectDone`.
+    /// Call a service, then propose `EffectDone`. Used by semantics version 1.
     Perform(ServiceCall),
-    /// Make a request to a service, then propose `Heard`. Another attempt replaces the one before.
+    /// Send a request to a service, then propose `ServiceReport`. A new attempt replaces the previous one.
     Ask(Dispatch),
-    /// Nobody waits for the request of this message any more.
+    /// Abandon the service request with this message id.
     Forget(MessageId),
     /// Propose `Continue`.
     Continue,
-    /// Publish what a root instance emitted.
+    /// Publish the output of a root instance.
     Output(OutputNews),
-    /// Tell those who wait for a turn, and export its span.
+    /// Notify the clients that wait for a turn, and export its span.
     Turn(TurnNews),
-    /// Export the span of a message in which no worker took a turn.
+    /// Export the span of a message that caused no turn.
     Settled(SettledNews),
-    /// Export the span of the beginning of a story that entered through no door.
+    /// Export the root span of a story that did not enter through a gateway.
     Began(Stamp),
-    /// Tell those who wait for the end of a run.
+    /// Notify the clients that wait for the end of a run.
     RunEnded(RunEnded),
-    /// Tell the client who waits for a reply to this message.
+    /// Notify the client that waits for a reply to this message.
     Replied(MessageId),
-    /// Tell a shard of this one's new incarnation (`Meet`), then propose `Met`.
+    /// Announce this shard's new incarnation to another shard with `Handshake`, then propose `HandshakeAck`.
     Meet(ShardId),
-    /// Say in the log that a time of a schedule started no run.
+    /// Log that a scheduled time was skipped because an earlier run is still active.
     LeftOut {
         /// The run that was not started.
         run: Address,
-        /// The one that works.
+        /// The active run.
         works: Address,
     },
-    /// Log that times of a schedule passed while the shard could not start runs.
+    /// Log that scheduled times passed while the shard could not start runs.
     Missed {
         /// The first run that was not started.
         first: Address,
         /// The last one.
         last: Address,
-        /// How many there were.
+        /// The number of missed times.
         count: u64,
     },
 }
@@ -74,33 +72,32 @@ pub enum Action {
 /// Parcels `first`, `first + 1`, … of the channel to `target`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChannelBatch {
-    /// The shard that takes them.
+    /// The receiving shard.
     pub target: ShardId,
-    /// Which life of it.
+    /// Its incarnation.
     pub target_incarnation: Incarnation,
-    /// Number of the first.
+    /// The number of the first parcel.
     pub first: u64,
-    /// Encoded parcels; `query::channel` reads them again from state.
+    /// The encoded parcels. `query::channel` can read them again from the state.
     pub parcels: Vec<Bytes>,
-    /// The number of the last cut of the shard that sends; 0 before the first. The target makes it before it
-    /// takes them.
+    /// The sender's last backup cut; 0 before the first. The target makes this cut before it accepts the parcels.
     pub cut: u64,
 }
 
-/// A message for an external service, at least once. Its id is the idempotency key.
+/// A message for an external service, delivered at least once. Its id is the idempotency key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServiceCall {
     /// The service.
     pub service: Address,
-    /// Which message, why, when.
+    /// The message's id, cause and time.
     pub stamp: Stamp,
-    /// Who asks.
+    /// The sender.
     pub from: Option<Address>,
-    /// What is asked.
+    /// The request body.
     pub body: Body,
-    /// Counts from 0; goes back into `EffectDone`.
+    /// The attempt number, from 0. `EffectDone` repeats it.
     pub attempt: u32,
-    /// When it is given up, in milliseconds of shard time.
+    /// The expiry time, in milliseconds of shard time.
     pub expires_ms: u64,
 }
 
@@ -119,7 +116,7 @@ pub struct OutputNews {
     pub body: Body,
 }
 
-/// One turn that was done.
+/// A completed turn.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TurnNews {
     /// The instance.
@@ -128,27 +125,27 @@ pub struct TurnNews {
     pub run: RunId,
     /// The step of the instance.
     pub step: u64,
-    /// The stamp of its input; for a message, the message's.
+    /// The stamp of the input.
     pub stamp: Stamp,
     /// How it ended.
     pub outcome: TurnOutcome,
     /// Whether its message became a dead letter.
     pub is_dead_letter: bool,
-    /// Instructions that it took.
+    /// Instructions executed.
     pub instructions: u64,
     /// Shard time in milliseconds.
     pub time_ms: u64,
 }
 
-/// A message that is done with, and in which no worker took a turn: it went to a service or into an output,
-/// ended a run, or is a dead letter. What follows from it is told apart from it as from a turn.
+/// A message that was handled without a turn: a service or an output received it, it ended a run, or it became a dead
+/// letter. It gets a span of its own, as a turn does.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SettledNews {
     /// Its stamp.
     pub stamp: Stamp,
-    /// Whom it was for.
+    /// The recipient.
     pub to: Address,
-    /// What became of it.
+    /// The outcome.
     pub fate: MessageFate,
 }
 
@@ -161,8 +158,8 @@ pub struct RunEnded {
     pub run: RunId,
     /// `Completed`, `Failed` or `Killed`.
     pub status: InstanceStatus,
-    /// The value of `complete`, where there is one.
+    /// The value passed to `complete`, if any.
     pub result: Option<Body>,
-    /// The error, where it failed.
+    /// The error, if the run failed.
     pub error: Option<crate::record::Failure>,
 }

@@ -1,9 +1,7 @@
-//! What the replicas of a shard say about its state, and what follows from it.
+//! Decides which state hash is correct when the replicas of a shard compare a checkpoint.
 //!
-//! Before it: the hashes that replicas have kept of a checkpoint, collected by the leader. After it:
-//! a logged [`Verdict`], which each replica compares with its own hash. Guarantees: the same answers
-//! give the same decision; verdicts are chained, each to the one before.
-//! Leaves to others: collecting the answers, and what a replica in the minority does (`cluster-raft`).
+//! The leader collects the hashes and logs a [`Verdict`], which each replica compares with its own hash. Each verdict
+//! is chained to the previous one. Collection and the fencing of diverged replicas are in `cluster-raft`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,48 +12,47 @@ use crate::entries::outcome::StateHash;
 use crate::keys::{self, QueryError, decode};
 use crate::store::StateRead;
 
-/// What is recorded of one checkpoint, as an entry of the log.
+/// The logged result of comparing one checkpoint.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Verdict {
     /// The unit of the checkpoint: the index of its entry, plus one.
     pub unit: u64,
-    /// What the majority says; none where no majority is possible, and then the shard stops.
+    /// The majority's hash. `None` if no majority is possible, which stops the shard.
     pub hash: Option<StateHash>,
-    /// What each replica said that was heard, at most [`crate::limits::VERDICT_REPLICAS_MAX`].
+    /// The hashes that replicas reported, at most [`crate::limits::VERDICT_REPLICAS_MAX`].
     pub said: Vec<(NodeId, StateHash)>,
 }
 
-/// Where a shard stands: its last verdict, chained to all before it. Part of the shard's state.
+/// A shard's last verdict, chained to all earlier ones. Part of the shard's state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Agreement {
-    /// Verdicts so far.
+    /// The number of verdicts.
     pub count: u64,
-    /// The unit of the last one.
+    /// The unit of the last verdict.
     pub unit: u64,
-    /// What the majority said there; none before the first verdict, and where there was none.
+    /// The majority's hash at that unit; `None` before the first verdict, or without a majority.
     pub hash: Option<StateHash>,
-    /// What each replica said there.
+    /// The hashes that replicas reported for that unit.
     pub said: Vec<(NodeId, StateHash)>,
-    /// A hash over all verdicts: who knows the last one knows whether any was changed.
+    /// A hash chain over all verdicts, which reveals a change to any of them.
     pub chain: [u8; 32],
 }
 
 impl Agreement {
-    /// Whether the shard has stopped, because its replicas have no majority.
+    /// Returns whether the shard has stopped because no state has a majority.
     #[must_use]
     pub fn is_stopped(&self) -> bool {
         self.count > 0 && self.hash.is_none()
     }
 
-    /// Whether a verdict says more than the last one: it is about a later place, or it settles
-    /// what had no majority.
+    /// Returns whether a verdict is for a later checkpoint, or resolves one that had no majority.
     #[must_use]
     pub fn is_news(&self, verdict: &Verdict) -> bool {
         let settles = self.is_stopped() && verdict.hash.is_some();
         verdict.unit > self.unit || (verdict.unit == self.unit && settles)
     }
 
-    /// Takes a verdict.
+    /// Records a verdict.
     pub(crate) fn take(&mut self, verdict: &Verdict) {
         let mut hasher = blake3::Hasher::new();
         hasher.update(&self.chain);
@@ -69,11 +66,11 @@ impl Agreement {
         };
     }
 
-    /// Reads it from a shard's state.
+    /// Reads the agreement from a shard's state.
     ///
     /// # Errors
     ///
-    /// The store's, or a corrupt record.
+    /// Fails if the store fails or a record is corrupt.
     pub fn read(store: &dyn StateRead) -> Result<Agreement, QueryError> {
         match store.get(&[keys::AGREEMENT])? {
             Some(bytes) => decode(&[keys::AGREEMENT], &bytes),
@@ -82,19 +79,19 @@ impl Agreement {
     }
 }
 
-/// What the answers so far lead to.
+/// The decision from the hashes reported so far.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Decision {
-    /// More than half of the voters say this.
+    /// More than half of the voters reported this hash.
     Majority(StateHash),
-    /// Whatever the others say, no hash can get a majority.
+    /// No hash can reach a majority.
     Impossible,
-    /// More answers are needed.
+    /// More reports are needed.
     Open,
 }
 
-/// Decides from what each voter said of one checkpoint. Of `lost` voters no answer is expected any
-/// more. Answers of nodes that do not vote count for nothing.
+/// Decides from the hashes reported for one checkpoint. Voters in `lost` are not expected to report; non-voters are
+/// ignored.
 #[must_use]
 pub fn decide(
     voters: &BTreeSet<NodeId>,
@@ -117,7 +114,7 @@ pub fn decide(
     let awaited = voters.iter().filter(is_awaited).count();
     match count + awaited < majority && votes.len() > 1 {
         true => Decision::Impossible,
-        // Silence alone is no disagreement.
+        // Missing reports alone are not a disagreement.
         false => Decision::Open,
     }
 }
@@ -195,7 +192,7 @@ mod tests {
         assert_eq!((one.count, one.unit, one.hash), (3, 7, other.hash));
         assert_ne!(
             one.chain, other.chain,
-            "what was said before stays in the chain"
+            "earlier verdicts remain in the chain"
         );
     }
 }

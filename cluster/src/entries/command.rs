@@ -1,10 +1,7 @@
-//! The closed list of what can be asked of a shard.
+//! The commands that a shard accepts. Their handlers are in `shard/commands`.
 //!
-//! Before it: the door, a channel's source, or the leader's driver. After it: `commands/`, one
-//! file for each variant. Guarantees: nothing here comes from a clock or from chance except through
-//! the entry's stamp. Leaves to others: bytes (`entry`), effects (`commands/`).
-//!
-//! Variants are only ever appended: their numbers stand in logs.
+//! Time and randomness reach a handler only through the log. Variants may only be appended, because logs store their
+//! numbers.
 
 mod control;
 
@@ -20,76 +17,76 @@ use crate::message::{Body, ProgramId};
 pub use super::outcome::{Met, PruneFrom, Taken};
 pub use control::{Control, ControlChange, QuotaChange, Sweep, WorkerAction};
 
-/// One thing for a shard to do.
+/// A command for a shard.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Command {
-    /// Parcels of one channel, from the leader of another shard.
+    /// Deliver parcels from the leader of another shard.
     Deliver(Deliver),
-    /// A message through a door.
+    /// Deliver a client's message.
     Send(SendRequest),
-    /// A start through a door.
+    /// Start a run for a client.
     Start(StartRequest),
-    /// A kill through a door.
+    /// Kill an instance for a client.
     Kill(KillRequest),
-    /// Fire what is due at the entry's time.
+    /// Fire the timers that are due at the entry's time.
     TimerFired,
-    /// An external service answered, acknowledged or stayed silent.
+    /// Report that an external service replied, acknowledged or timed out. Used by semantics version 1.
     EffectDone(EffectDone),
-    /// The target of a channel has committed what it was sent.
+    /// Report that the target of a channel has committed its parcels.
     ChannelAcked(ChannelAcked),
-    /// Hold a program, so that names can be given to it.
+    /// Store a program, so that names can be assigned to it.
     Install(Install),
-    /// Give names to installed programs, and take names away.
+    /// Assign names to installed programs, and remove names.
     Activate(Activate),
     /// Change the limits.
     Configure(Box<ShardLimits>),
-    /// Go on with the run queue.
+    /// Continue processing the run queue.
     Continue,
-    /// Say the state's hash.
+    /// Return the state hash.
     Checkpoint,
-    /// Send a dead letter again.
+    /// Resend a dead letter.
     RetryDeadLetter(DeadLetterRequest),
-    /// Forget a dead letter.
+    /// Discard a dead letter.
     DiscardDeadLetter(DeadLetterRequest),
-    /// Record what the replicas say about the state at a checkpoint.
+    /// Record the replicas' verdict on a checkpoint.
     Agreed(Verdict),
-    /// A client reads a reactive function.
+    /// Read a reactive function for a client.
     Read(ReadRequest),
-    /// Forget history for want of room.
+    /// Prune history to free disk space.
     Prune(Prune),
-    /// Begin a new incarnation, from what this replica holds.
+    /// Start a new incarnation from this replica's state.
     BeginLife(Incarnation),
-    /// Another shard began a new incarnation.
+    /// Learn that another shard started a new incarnation.
     Meet(Meet),
-    /// Another shard has learned of this one's new incarnation.
+    /// Record that another shard has learned of this shard's new incarnation.
     Met(Met),
-    /// A message that a worker heard on the bus. Nobody waits for an answer: what a client would be told of its
-    /// message becomes a dead letter.
+    /// Deliver a message from a bus subscription. Its sender gets no response, so an error that would be returned to a
+    /// client creates a dead letter.
     Hear(SendRequest),
-    /// Cut here: the state before this command is this shard's part of the backup of that number. A shard that
-    /// has made the cut, or a later one, makes it not again.
+    /// Make a backup cut: the state before this command is this shard's part of the numbered backup. Ignored if the
+    /// shard has made this or a later cut.
     Cut(u64),
-    /// An instance that is to take nothing, or to go on, through a door.
+    /// Pause or resume an instance.
     Pause(PauseRequest),
-    /// Follow this version of what scripts mean, from here on (`vm::semantics`). It never goes back.
+    /// Switch to this semantics version (`vm::semantics`). The version never decreases.
     Follow(u32),
-    /// A new run of an instance, with the state of the last one, through a door.
+    /// Start a new run of an instance with the state of its last run.
     Restart(RestartRequest),
-    /// What came of a request to a service.
+    /// Report the result or progress of a service request.
     Heard(Heard),
-    /// A message through a door that starts no run.
+    /// Deliver a client's message to an existing run; never start one.
     SendExisting(SendRequest),
-    /// Running instances take another program.
+    /// Migrate running instances to another program.
     Migrate(Migrate),
-    /// The end of an instance through a door, which undoes the steps of its open sagas first.
+    /// Cancel an instance for a client. The run undoes its open sagas first.
     Cancel(KillRequest),
-    /// An operator steers the schedule of a name, through a door.
+    /// Pause, resume or trigger a schedule.
     Schedule(ScheduleRequest),
-    /// An operator retries, answers or fails an open call of a service.
+    /// Retry, answer or fail an open service call.
     Call(CallRequest),
-    /// Schedule fairly from here on: a command runs jobs for this many instructions and defers the rest to lanes.
+    /// Enable fair scheduling: each command runs jobs for this many instructions and defers the rest to lanes.
     Share(u64),
-    /// A bounded part of background work.
+    /// Run a bounded part of background work.
     Slice(Slice),
     /// Hold, release, discard or redirect the queued work of workers.
     Control(Control),
@@ -120,14 +117,14 @@ pub enum Work {
 }
 
 impl Command {
-    /// A slice of background work.
+    /// Creates a slice of background work.
     #[must_use]
     pub fn slice(work: Work) -> Command {
         let instructions = crate::limits::SHARE_INSTRUCTIONS;
         Command::Slice(Slice { instructions, work })
     }
 
-    /// The same command as a slice, if it is background work. Requires semantics version 4.
+    /// Converts background work to a slice, and returns other commands unchanged. Requires semantics version 4.
     #[must_use]
     pub fn sliced(self) -> Command {
         match self {
@@ -139,131 +136,133 @@ impl Command {
     }
 }
 
-/// Where a request entered, counted by the node's door: what makes a retry inside the door known.
+/// The identity of a request at its gateway, by which a shard detects the gateway's retries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DoorSequence {
-    /// The node whose door it was.
+    /// The gateway's node.
     pub node: NodeId,
-    /// Which incarnation of that node.
+    /// The node's incarnation.
     pub incarnation: Incarnation,
-    /// Counts the requests of this door in this incarnation, over all shards.
+    /// The request's number in this incarnation, counted across all shards.
     pub sequence: u64,
 }
 
-/// A client's idempotency key with what it was used for.
+/// A client's idempotency key and the fingerprint of its request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Idempotency {
     /// The key, as the client sent it.
     pub key: String,
-    /// A hash of the request: the same key with another digest is refused.
+    /// A hash of the request. The same key with a different digest is rejected.
     pub digest: [u8; 32],
 }
 
-/// What every request through a door begins with.
+/// The header of every request from a gateway.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DoorHeader {
-    /// Where it entered.
+    /// The request's identity at its gateway.
     pub origin: DoorSequence,
     /// Its stamp: `MessageId::root` of the origin.
     pub stamp: Stamp,
-    /// The client's key, where it sent one.
+    /// The client's idempotency key, if any.
     pub idempotency: Option<Idempotency>,
 }
 
-/// A message for an instance (its shard) or a bare name (the home shard of the name).
+/// A message for an instance, sent to its shard, or for a bare name, sent to the name's home shard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SendRequest {
-    /// Where it came in.
+    /// The gateway header.
     pub door: DoorHeader,
-    /// Whom it is for.
+    /// The recipient.
     pub to: Address,
-    /// Who sends it, where that is a service on the bus with an address; none for a client.
+    /// The sender, if it is a service on the bus with an address; `None` for a client.
     pub from: Option<Address>,
-    /// What is said.
+    /// The message body.
     pub body: Body,
 }
 
-/// A run to be started, at the instance's shard, or without a key at the home shard of the name.
+/// A request to start a run, sent to the instance's shard or, without a key, to the name's home shard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StartRequest {
-    /// Where it came in.
+    /// The gateway header.
     pub door: DoorHeader,
-    /// The instance, or the bare name for a fresh key.
+    /// The instance, or a bare name to generate a key.
     pub to: Address,
-    /// Its configuration; none: undefined.
+    /// The run's configuration; `None` means `undefined`.
     pub config: Option<Body>,
     /// Its first message.
     pub message: Option<Body>,
 }
 
-/// An instance to be ended.
+/// A request to kill or cancel an instance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KillRequest {
-    /// Where it came in.
+    /// The gateway header.
     pub door: DoorHeader,
-    /// The instance that is meant.
+    /// The instance.
     pub target: Address,
 }
 
-/// An instance to hold still, or to go on.
+/// A request to pause or resume an instance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PauseRequest {
-    /// Where it came in.
+    /// The gateway header.
     pub door: DoorHeader,
-    /// The instance that is meant.
+    /// The instance.
     pub target: Address,
-    /// Whether it is to take nothing.
+    /// `true` to pause, `false` to resume.
     pub paused: bool,
 }
 
-/// An operator's order for an open call. A retry goes to the shard of the request, other orders to the caller's.
+/// An operator's action on an open call. A retry goes to the shard that holds the request, other actions to the
+/// caller's shard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallRequest {
-    /// Where it came in.
+    /// The gateway header.
     pub door: DoorHeader,
     /// The instance that made the call.
     pub caller: Address,
     /// The call.
     pub call: vm::CallId,
-    /// What is to be done with it.
+    /// The action.
     pub order: CallOrder,
 }
 
-/// An instance to begin anew with its state.
+/// A request to restart an instance with its state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RestartRequest {
-    /// Where it came in.
+    /// The gateway header.
     pub door: DoorHeader,
-    /// The instance that is meant.
+    /// The instance.
     pub target: Address,
 }
 
-/// What is to become of the schedule of a name, at the home of the name.
+/// An operator's action on a schedule, sent to the name's home shard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScheduleRequest {
-    /// Where it came in.
+    /// The gateway header.
     pub door: DoorHeader,
     /// The name, without a key.
     pub name: Address,
-    /// What is to be done with the schedule.
+    /// The action.
     pub order: ScheduleOrder,
 }
 
-/// What an operator wants of a schedule.
+/// An operator's action on a schedule.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ScheduleOrder {
-    /// Its times start no runs.
+    /// Stop starting runs.
     Pause,
-    /// They do again, from the next one on.
+    /// Start runs again from the next scheduled time.
     Resume,
-    /// Runs for these times, in milliseconds since 1970, whatever works. A time that has a run gets no other.
+    /// Start runs for these times, in milliseconds since 1970, regardless of overlap. Times that already have a run are
+    /// skipped.
     Run(Vec<u64>),
 }
 
-/// A reactive function to be computed, and kept up to date for a while, at the shard of its instance.
+/// A request to compute a reactive function and keep it current for a while, sent to the shard of its instance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReadRequest {
-    /// Where it came in.
+    /// The gateway header.
     pub door: DoorHeader,
     /// The instance: the name, and the key of the arguments (`vm::reactive::instance_key`).
     pub source: Address,
@@ -274,11 +273,11 @@ pub struct ReadRequest {
 /// Parcels `first`, `first + 1`, … of the channel from `source`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Deliver {
-    /// The shard that sends.
+    /// The sending shard.
     pub source: ShardId,
-    /// Which incarnation of the source.
+    /// The source's incarnation.
     pub source_incarnation: Incarnation,
-    /// Which incarnation of this shard the source means.
+    /// The incarnation of this shard that the source expects.
     pub target_incarnation: Incarnation,
     /// Number of the first parcel.
     pub first: u64,
@@ -286,66 +285,66 @@ pub struct Deliver {
     pub parcels: Vec<Bytes>,
 }
 
-/// What became of a message to an external service.
+/// The result of a message to an external service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EffectDone {
     /// The service.
     pub service: Address,
     /// The message.
     pub message: MessageId,
-    /// Which attempt this is the result of; a late result of an earlier silence counts as well.
+    /// The attempt. A late result of an earlier attempt also counts.
     pub attempt: u32,
-    /// What came back.
+    /// The result.
     pub result: EffectResult,
 }
 
-/// What came back from an external service.
+/// The response of an external service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EffectResult {
-    /// An empty reply: it has the message.
+    /// An empty reply, which acknowledges the message.
     Acknowledged,
-    /// A reply with a body: acknowledged, and the body goes to the sender.
+    /// A reply with a body, which acknowledges the message and is forwarded to the sender.
     Answer(Body),
-    /// Nothing within the time, or nobody listens.
+    /// The request timed out or had no subscriber.
     Unanswered {
-        /// What the bus said.
+        /// The error from the bus.
         reason: String,
     },
-    /// It can never be asked: what would be sent is larger than the bus takes.
+    /// The request can never be sent, because it exceeds the bus's size limit.
     TooLarge {
-        /// What the bus said.
+        /// The error from the bus.
         reason: String,
     },
 }
 
-/// The target of a channel has everything up to `through`.
+/// An acknowledgement of all parcels of a channel up to `through`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChannelAcked {
-    /// The shard that took them.
+    /// The receiving shard.
     pub target: ShardId,
-    /// Which incarnation of it.
+    /// Its incarnation.
     pub target_incarnation: Incarnation,
-    /// Number of the last one that it has.
+    /// The number of the last parcel that it has committed.
     pub through: u64,
 }
 
-/// A shard in a new incarnation, to one that may know an earlier one.
+/// The announcement of a shard's new incarnation to a shard that may know an earlier one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Meet {
-    /// The shard in a new incarnation.
+    /// The announcing shard.
     pub source: ShardId,
-    /// That incarnation.
+    /// Its new incarnation.
     pub incarnation: Incarnation,
-    /// Which incarnation of the other shard is meant.
+    /// The expected incarnation of the other shard.
     pub target_incarnation: Incarnation,
-    /// How far it took the channels from the other shard, in all incarnations of both.
+    /// The source's positions in the channels from the other shard, for all incarnations of both.
     pub taken: Vec<Taken>,
 }
 
-/// A program to be held, checked when it is applied.
+/// A program to store. It is verified when the command is applied.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Install {
-    /// Its encoding. Its hash is its name.
+    /// The encoded program. Its hash is its id.
     pub program: Bytes,
 }
 
@@ -354,45 +353,44 @@ pub struct Install {
 pub struct Activate {
     /// The namespace.
     pub namespace: Namespace,
-    /// Grows with every activation of the cluster; an older one than applied is ignored.
+    /// The cluster-wide activation number. An activation older than the last applied one is ignored.
     pub version: u64,
-    /// Names and the programs that serve them from now on.
+    /// Names, each with the program that now serves it.
     pub names: Vec<(String, ProgramId)>,
-    /// Names that no worker serves any more.
+    /// Names to undeploy.
     pub removed: Vec<String>,
 }
 
-/// Running instances of one name that take another program, where a plan says how. One command looks at a bounded part;
-/// a repeat moves what is left.
+/// One page of a migration of a name's running instances. Repeating the command migrates the remaining ones.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Migrate {
     /// The name, without a key.
     pub name: Address,
-    /// The program that they take.
+    /// The target program.
     pub to: ProgramId,
-    /// Encoded plans (`vm::migration`), each with the program that its instances leave.
+    /// Encoded plans (`vm::migration`), each with its source program.
     pub plans: Vec<(ProgramId, Bytes)>,
-    /// Only instances behind this one.
+    /// Migrate only instances after this one.
     pub after: Option<Address>,
 }
 
-/// History to be forgotten before its time: of ended runs first, those that would go soonest, then the
-/// oldest steps of instances that run. One command looks at a bounded part.
+/// One page of early history pruning. Ended runs go first, in order of expiry, then the oldest steps of running
+/// instances.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Prune {
-    /// Bytes of history that may stay.
+    /// The number of history bytes to retain.
     pub keep_bytes: u64,
-    /// Steps that an instance keeps in any case while it runs.
+    /// The minimum number of steps that a running instance retains.
     pub floor_steps: u64,
-    /// Where to go on, as [`crate::entries::outcome::Pruned`] said; none: at the beginning.
+    /// The cursor from [`crate::entries::outcome::Pruned`]; `None` to start at the beginning.
     pub from: Option<PruneFrom>,
 }
 
-/// Names a dead letter of this shard.
+/// A request to retry or discard a dead letter of this shard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeadLetterRequest {
-    /// Where it came in.
+    /// The gateway header.
     pub door: DoorHeader,
-    /// Its number.
+    /// The dead letter's number.
     pub number: u64,
 }

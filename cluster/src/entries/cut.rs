@@ -1,16 +1,12 @@
-//! Marks: how a cut of one shard comes to the others with the messages between them.
+//! Propagates a backup cut between shards, as a marker in front of their parcels and acknowledgements.
 //!
-//! Before it: the leader's driver, which has something of this shard for another. After it: the other shard's
-//! log, where the mark stands before what it marks.
-//! Guarantees: what a shard did after a cut is taken by none that has not made that cut, neither a parcel nor an
-//! acknowledgement; so no part of a backup holds an effect whose cause is missing, or lacks a message that is
-//! nowhere else. Leaves to others: beginning a cut, and the state at it (`shard/cuts`).
+//! A shard makes a cut before it accepts anything that another shard sent after that cut. A backup therefore never
+//! contains an effect without its cause, and never loses a message.
 
 use crate::entries::command::Command;
 use crate::entries::outcome::Outcome;
 
-/// What carries something of a shard whose last cut is `cut` into the log of another: the cut first, where there
-/// is one.
+/// Returns the commands for another shard's log: the sender's last cut, if any, followed by `command`.
 #[must_use]
 pub fn marked(cut: u64, command: Command) -> Vec<Command> {
     match cut {
@@ -19,8 +15,7 @@ pub fn marked(cut: u64, command: Command) -> Vec<Command> {
     }
 }
 
-/// What the target of a channel answered to `Deliver`, marked or not: the number that it takes next, and its last
-/// cut.
+/// Extracts the next expected parcel number and the target's last cut from the outcomes of a `Deliver`.
 #[must_use]
 pub fn expected(outcomes: &[Outcome]) -> Option<(u64, u64)> {
     match outcomes.last()? {

@@ -1,8 +1,6 @@
-//! Requests to services as the leader and the log see them: what is to be asked, and what came of it.
+//! Service requests as the leader sends them, and their results as the log records them.
 //!
-//! Before it: the dispatcher of a service (`shard::dispatch`), or the leader's driver. After it: the other one.
-//! Guarantees: one table says which errors pass, for services and for HTTP.
-//! Leaves to others: the bus and HTTP (the driver), queues and order (the shard).
+//! One table, [`may_pass`], defines the retryable statuses for both services and HTTP.
 
 use serde::{Deserialize, Serialize};
 use transport::{Address, MessageId, Stamp};
@@ -12,36 +10,36 @@ use vm::{CallId, Data, StepKey};
 
 use crate::message::Body;
 
-/// A request for the leader to make.
+/// A request for the leader to send.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Dispatch {
     /// The service.
     pub service: Address,
-    /// Of the message, which names the request.
+    /// The stamp of the message, whose id identifies the request.
     pub stamp: Stamp,
-    /// Who asks.
+    /// The sender.
     pub from: Option<Address>,
-    /// What is asked.
+    /// The request body.
     pub body: Body,
-    /// The call that waits for the answer; none where the message only says something.
+    /// The call that waits for the reply; `None` for a one-way message.
     pub call: Option<CallId>,
-    /// The step: the same whenever it is repeated.
+    /// The idempotency key, which is the same for all attempts of a step.
     pub key: StepKey,
-    /// Counts the attempts, from 1.
+    /// The attempt number, from 1.
     pub attempt: u32,
-    /// Whether the step may have been asked before.
+    /// Whether the step may have been sent before.
     pub may_repeat: bool,
-    /// How many attempts there are to be; none: until the time is over.
+    /// The maximum number of attempts; `None` to retry until the request expires.
     pub attempts: Option<u32>,
-    /// When it is given up, in milliseconds of shard time.
+    /// The expiry time, in milliseconds of shard time.
     pub until_ms: u64,
     /// When the call times out, if it has a `timeout`, in milliseconds of shard time. It is not sent after that.
     pub deadline_ms: Option<u64>,
-    /// With what the answer may be posted later.
+    /// The token that authorizes a later reply through a webhook.
     pub token: Option<[u8; 32]>,
 }
 
-/// What an operator does with an open call. Variants are only ever appended: they are logged.
+/// An operator's action on an open call. Variants may only be appended, because they are logged.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CallOrder {
     /// Send its request again now.
@@ -53,7 +51,7 @@ pub enum CallOrder {
 }
 
 impl CallOrder {
-    /// About how many bytes it has.
+    /// Returns the approximate size in bytes.
     #[must_use]
     pub fn bytes(&self) -> usize {
         match self {
@@ -64,45 +62,45 @@ impl CallOrder {
     }
 }
 
-/// What became of a request to a service.
+/// A report on a service request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Heard {
     /// The id of the request's message.
     pub request: MessageId,
-    /// What was heard.
+    /// The reported event.
     pub word: Word,
 }
 
-/// What was heard of a request.
+/// An event in the processing of a service request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Word {
-    /// It is done, perhaps with an answer.
+    /// The request succeeded, optionally with a reply.
     Answer(Option<Body>),
-    /// It is taken, and not asked again for so long.
+    /// The service accepted the request and is working on it.
     Working {
-        /// For how long, in milliseconds.
+        /// The time until the next attempt, in milliseconds.
         for_ms: u64,
     },
-    /// An error.
+    /// The request failed.
     Error(ServiceError),
-    /// Nothing, within the time of this attempt.
+    /// An attempt got no response.
     Silence {
-        /// Which attempt.
+        /// The attempt.
         attempt: u32,
-        /// What the bus said.
+        /// The error from the bus.
         reason: String,
     },
-    /// It is taken, as with `Working`, and the service tells how far it has come.
+    /// Like `Working`, with a progress report.
     Progress {
-        /// For how long it is not asked again, in milliseconds.
+        /// The time until the next attempt, in milliseconds.
         for_ms: u64,
-        /// How far the service has come.
+        /// The reported progress.
         body: Body,
     },
 }
 
 impl Word {
-    /// About how many bytes it has.
+    /// Returns the approximate size in bytes.
     #[must_use]
     pub fn bytes(&self) -> usize {
         let length = |body: &Option<Body>| body.as_ref().map_or(0, |body| body.bytes().len());
@@ -122,22 +120,22 @@ impl Word {
 pub struct ServiceError {
     /// A stable code, with a page under `docs/errors`.
     pub code: String,
-    /// The service's own code, as HTTP has it.
+    /// The service's HTTP-style status code.
     pub status: Option<u16>,
-    /// What happened.
+    /// The error message.
     pub message: String,
     /// Whether the same request may succeed later.
     pub passing: bool,
-    /// When it may be asked again, in milliseconds from now.
+    /// The delay before a retry, in milliseconds.
     pub retry_after_ms: Option<u64>,
-    /// An object with what the service said besides.
+    /// An object with additional fields from the service.
     pub details: Option<Body>,
-    /// What the sender gets where the service is not asked again: an answer, in place of the error.
+    /// A reply that the sender receives instead of the error if the request is not retried.
     pub answer: Option<Body>,
 }
 
 impl ServiceError {
-    /// An error that is none of a service.
+    /// Creates an error that originates in the runtime.
     pub fn new(code: &str, message: impl Into<String>, passing: bool) -> ServiceError {
         ServiceError {
             code: code.to_owned(),
@@ -150,7 +148,7 @@ impl ServiceError {
         }
     }
 
-    /// The message and the beginning of the body, in a few hundred characters.
+    /// Returns the message and the start of the body, truncated to 500 characters.
     #[must_use]
     pub fn summary(&self) -> String {
         const CHARACTERS_MAX: usize = 500;
@@ -166,7 +164,7 @@ impl ServiceError {
         }
     }
 
-    /// As the call gets it in place of a reply: an error value, which no message can be.
+    /// Converts the error to the reply that a call receives: an error value, which a message can never be.
     #[must_use]
     pub fn to_body(&self) -> Body {
         let mut properties: PropertyTable<Data> = PropertyTable::default();
@@ -187,10 +185,10 @@ impl ServiceError {
                 properties.insert(name.clone(), value.clone());
             }
         }
-        // Details that nest as deep as a value can have no room in an error around them.
+        // Details at the maximum nesting depth cannot be wrapped in an error.
         let error = Data::error(ErrorKind::Error, properties)
             .or_else(|_| Data::error(ErrorKind::Error, without_details));
-        Body::from_data(error.expect("an error of texts and numbers is flat"))
+        Body::from_data(error.expect("an error of strings and numbers is flat"))
     }
 }
 

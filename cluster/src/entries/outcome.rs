@@ -1,45 +1,42 @@
-//! What became of each command of an entry, told to whoever proposed it.
+//! The result of each command, returned to its proposer.
 //!
-//! Before it: `commands/`. After it: the proposer, and through it the door or a channel's source.
-//! Guarantees: a refusal has a stable code and left no change behind but its own record.
-//! Leaves to others: HTTP states, texts for people beyond the message here.
+//! A rejection has a stable code and changes no state except its own deduplication record.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use transport::{Address, HybridTime, Incarnation, MessageId, RunId, ShardId};
 
-/// The answer to one command.
+/// The result of one command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
-    /// A door request is in: it will take effect exactly once.
+    /// A gateway request was accepted and takes effect exactly once.
     Accepted(Receipt),
-    /// A door request had no effect.
+    /// The command was rejected and had no effect.
     Refused(Refusal),
-    /// The next number that this channel takes. `Deliver` is answered with nothing else, unless it
-    /// is refused, or the shard has made a cut.
+    /// The reply to `Deliver` from a shard without a cut: the next parcel number that the channel expects.
     ChannelExpects(u64),
-    /// Done, and nothing to say.
+    /// The command was applied and has no result.
     Done,
     /// The hash of the state after a checkpoint.
     Checkpoint(StateHash),
-    /// What was forgotten for want of room.
+    /// The result of `Prune`.
     Pruned(Pruned),
-    /// The answer to `Meet`.
+    /// The reply to `Handshake`.
     Met(Met),
-    /// The answer to `Cut`: the number of the last cut of this shard.
+    /// The reply to `Cut`: the number of this shard's last cut.
     Cut(u64),
     /// As `ChannelExpects`, from a shard that has made a cut.
     ChannelExpectsInCut {
-        /// The next number that this channel takes.
+        /// The next parcel number that the channel expects.
         next: u64,
         /// The number of the shard's last cut.
         cut: u64,
     },
-    /// Whether anybody waited for what was heard of a request to a service.
+    /// The reply to `ServiceReport`: whether the request was still open.
     Wanted(bool),
-    /// What one step of a migration did.
+    /// The result of `Migrate`.
     Migrated(Migrated),
-    /// The answer to `Control` and to a sweep.
+    /// The result of `Control` or a sweep.
     Controlled(Controlled),
 }
 
@@ -56,45 +53,45 @@ pub struct Controlled {
     pub next: Option<Address>,
 }
 
-/// What one step of a migration did.
+/// The result of one page of a migration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Migrated {
-    /// Instances that took the new program.
+    /// The number of migrated instances.
     pub moved: u64,
-    /// The last instance that was looked at; none where the walk is over.
+    /// The last visited instance; `None` if the migration is complete.
     pub next: Option<Address>,
 }
 
-/// What one step of a walk over a shard's history did.
+/// The result of one page of history pruning.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pruned {
-    /// Steps that were forgotten.
+    /// The number of pruned steps.
     pub steps: u64,
-    /// Bytes of history that are kept now.
+    /// The remaining bytes of history.
     pub history_bytes: u64,
-    /// Where to go on; none where the walk is over, or enough was forgotten.
+    /// The cursor for the next page; `None` if the scan is complete or enough was pruned.
     pub next: Option<PruneFrom>,
 }
 
-/// What is known of a door request when it is committed.
+/// The status of a gateway request when it is committed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Receipt {
     /// The id of the message, start or kill.
     pub message: MessageId,
-    /// The instance that it reached, or that it was sent on to; none for an external service.
+    /// The instance that it reached or was forwarded to; `None` for an external service.
     pub instance: Option<Address>,
-    /// What happened to it within this command.
+    /// Its progress within this command.
     pub progress: Progress,
-    /// Whether it had been accepted before, by the same door sequence or idempotency key.
+    /// Whether it was accepted before, under the same gateway sequence number or idempotency key.
     pub duplicate: bool,
 }
 
-/// How far a door request came within its command.
+/// The progress of a gateway request within its command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Progress {
-    /// Waits in the run queue, a mailbox, or for an external service.
+    /// It is in the run queue, a mailbox, or the queue of an external service.
     Queued,
-    /// Sent on to the shard of [`Receipt::instance`].
+    /// It was forwarded to the shard of [`Receipt::instance`].
     Forwarded,
     /// Its turn ran.
     Applied {
@@ -107,24 +104,24 @@ pub enum Progress {
     DeadLetter {
         /// Its number in this shard.
         number: u64,
-        /// The code of the reason.
+        /// The error code.
         code: String,
     },
 }
 
-/// Why a request had no effect.
+/// The reason why a command was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Refusal {
     /// A stable code, one of [`crate::codes`].
     pub code: String,
-    /// What, where, why, what to do.
+    /// A description of the problem and its fix.
     pub message: String,
-    /// When it is worth trying again, where it is.
+    /// The suggested delay before a retry, if the error is transient.
     pub retry_after_ms: Option<u64>,
 }
 
 impl Refusal {
-    /// A refusal that trying again does not change.
+    /// Creates a non-retryable rejection.
     pub fn new(code: &str, message: impl Into<String>) -> Refusal {
         Refusal {
             code: code.to_owned(),
@@ -150,35 +147,35 @@ impl std::fmt::Debug for StateHash {
     }
 }
 
-/// How far a walk over a shard's history came.
+/// A cursor for history pruning.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PruneFrom {
-    /// Ended runs, from this key of the store on.
+    /// Continue with ended runs, from this store key.
     Ended(Bytes),
-    /// Instances that run, from this key of the store on.
+    /// Continue with running instances, from this store key.
     Running(Bytes),
 }
 
-/// How far a channel was taken.
+/// The position of a channel at its target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Taken {
     /// The incarnation of its source.
     pub life: Incarnation,
     /// The incarnation of its target.
     pub target_life: Incarnation,
-    /// The number of the last parcel.
+    /// The number of the last accepted parcel.
     pub through: u64,
 }
 
-/// What a shard said to one in a new incarnation.
+/// A shard's reply to the announcement of a new incarnation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Met {
-    /// The shard that says it.
+    /// The replying shard.
     pub target: ShardId,
     /// Its incarnation.
     pub target_incarnation: Incarnation,
-    /// How far it took the channels from the new incarnation's shard; of earlier incarnations it takes no more.
+    /// Its positions in the channels from the announcing shard. It accepts nothing more from earlier incarnations.
     pub taken: Vec<Taken>,
-    /// How many of its own parcels the lost incarnation had acknowledged that the new one does not know.
+    /// The number of its parcels that the lost incarnation acknowledged and the new one does not have.
     pub forgotten: u64,
 }

@@ -1,7 +1,4 @@
-//! Reads records, and says which one cannot be read.
-//!
-//! Before it: whoever reads a shard's state. After it: nothing. Guarantees: bytes that are no record are an error with
-//! their key. Leaves to others: where they come from.
+//! Decodes stored records, and reports the key of a corrupt one.
 
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
@@ -10,7 +7,7 @@ use transport::{DecodeError, HybridTime};
 use crate::record::HistoryRecord;
 use crate::store::StoreError;
 
-/// Reads a step of history, and when it was taken, where that is known.
+/// Decodes a history step, with its execution time if that was recorded.
 pub(crate) fn step(
     key: &[u8],
     bytes: &Bytes,
@@ -25,18 +22,18 @@ fn corrupt(key: &[u8], error: &DecodeError) -> QueryError {
     }
 }
 
-/// Why a read failed.
+/// An error from reading a shard's state.
 #[derive(Debug, thiserror::Error)]
 pub enum QueryError {
     /// The store failed.
     #[error(transparent)]
     Store(#[from] StoreError),
     /// A record that this version cannot read.
-    #[error("E-state-corrupt: the record under {key:02x?} cannot be read: {reason}")]
+    #[error("E-state-corrupt: cannot decode the record at key {key:02x?}: {reason}")]
     Corrupt {
         /// Its key.
         key: Vec<u8>,
-        /// What the decoder says.
+        /// The decoder's error.
         reason: String,
     },
 }
@@ -45,7 +42,7 @@ pub(crate) fn decode<T: DeserializeOwned>(key: &[u8], bytes: &Bytes) -> Result<T
     super::decode_record(bytes).map_err(|error| corrupt(key, &error))
 }
 
-/// The number in the last eight bytes of a key.
+/// Returns the number in the last eight bytes of a key.
 pub(crate) fn number_of(key: &[u8]) -> Result<u64, QueryError> {
     let corrupt = || QueryError::Corrupt {
         key: key.to_vec(),

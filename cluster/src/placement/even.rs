@@ -1,9 +1,7 @@
-//! Where replicas and leads would be even by load, not only by number: what a rebalance asks for.
+//! Computes a placement that balances load as well as counts, for `rebalance`.
 //!
-//! Before it: the view of the controller, and what each shard was measured to do. After it: places,
-//! in the system group's log. Guarantees: numbers stay as even as the planner makes them; what gains
-//! little is left where it is, so that a second rebalance under the same load asks for nothing.
-//! Leaves to others: measuring, moving.
+//! Counts stay as balanced as the planner makes them. Small gains are ignored, so a second rebalance under the same
+//! load requests nothing.
 
 use std::collections::BTreeMap;
 
@@ -11,19 +9,19 @@ use transport::{NodeId, ShardId};
 
 use super::{Health, Move, Place, Planner, ShardView, View, Wish};
 
-/// Exchanges looked for, at most: a bound that no real cluster reaches.
+/// The maximum number of exchanges, which no real cluster reaches.
 const EXCHANGES_MAX: usize = 256;
 
-/// An exchange of replicas copies state, so it has to take off this part of a node's mean load.
+/// Exchanging replicas copies state, so it must save at least the mean node load divided by this number.
 const REPLICAS_GAIN: u64 = 4;
-/// The same for leads, which cost only a hand-over.
+/// The same divisor for leadership, which is cheaper to transfer.
 const LEADS_GAIN: u64 = 10;
 
-/// What one shard does, by shard; any unit.
+/// The load of each shard, in any unit.
 type Loads = BTreeMap<ShardId, u64>;
 
-/// The places of the shards that would have to move for replicas and leads to be even by number and
-/// by load. Places that were asked for before have no say.
+/// Returns new placements for the shards that must move to balance replicas and leaders by count and load. Earlier
+/// requests are ignored.
 #[must_use]
 pub fn even_by_load(view: &View, loads: &BTreeMap<ShardId, u64>) -> Vec<(ShardId, Place)> {
     let mut goal = view.clone();
@@ -77,7 +75,7 @@ fn even_leads_by_number(goal: &mut View) {
 
 fn exchange_replicas(goal: &mut View, loads: &Loads) {
     let nodes: Vec<NodeId> = alive(goal).collect();
-    // A shard that is not whole is mended first, by the planner.
+    // The planner repairs a degraded shard first.
     let whole = |shard: &ShardView| {
         shard.fenced.is_empty() && shard.replicas.iter().all(|node| nodes.contains(node))
     };
@@ -125,11 +123,11 @@ fn exchange_leads(goal: &mut View, loads: &Loads) {
     }
 }
 
-/// What goes from where to where: one shard, or one for another.
+/// One move or a swap, as shard index, source node and target node.
 type Exchange = Vec<(usize, NodeId, NodeId)>;
 
-/// The exchange that makes the two nodes most equal, from the node with the most load to the one with
-/// the least with which it gains enough. `held` says who has what.
+/// Finds the best exchange between the most loaded node and the least loaded one that gains enough. `held` lists the
+/// current assignments.
 fn best(
     view: &View,
     nodes: &[NodeId],
@@ -155,7 +153,7 @@ fn best(
         let pairs = given.flat_map(|(at, _)| back.iter().map(|other| (*at, *other)));
         let after = |(at, other): &(usize, Option<usize>)| {
             let (out, back) = (load(*at), other.map_or(0, load));
-            // What is lighter than what comes back for it makes the hot node hotter.
+            // Swapping a shard for a heavier one increases the load of the hot node.
             (most + back - out).max(least + out - back.min(least + out))
         };
         let chosen = pairs.min_by_key(|pair| (after(pair), *pair))?;

@@ -1,36 +1,34 @@
-//! What was asked of a shard's place, and why a move is made: for the planner and for people.
+//! Requested placements and the reasons for moves.
 //!
-//! Before it: an operator's transfer or rebalance, in the system group's log. After it: the planner.
-//! Guarantees: a place that cannot be had now is kept and has no effect until it can.
-//! Leaves to others: when it is forgotten (the controller, a later rebalance).
+//! A placement that is currently impossible is retained, and takes effect once it becomes possible.
 
 use serde::{Deserialize, Serialize};
 use transport::NodeId;
 
 use super::ShardView;
 
-/// Where a shard was asked to be.
+/// A requested placement of a shard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Place {
-    /// The node that is to lead it; none where that is left to the controller.
+    /// The requested leader; `None` lets the controller choose.
     pub leader: Option<NodeId>,
-    /// The nodes that are to hold it, ascending; empty where that is left to the controller.
+    /// The requested replicas, ascending; empty lets the controller choose.
     pub replicas: Vec<NodeId>,
-    /// Who asked.
+    /// The origin of the request.
     pub wish: Wish,
 }
 
-/// How a place came to be asked for.
+/// The origin of a requested placement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Wish {
-    /// An operator named the leader: it stays so until a rebalance, also where leads are uneven.
+    /// An operator chose the leader. It stays until the next rebalance, even if leaders are unbalanced.
     Transfer,
-    /// A rebalance: forgotten once it is reached, since it is even by number.
+    /// A rebalance. The request is dropped once it is met, because its counts are balanced.
     Rebalance,
 }
 
 impl Place {
-    /// Whether the shard is where it was asked to be.
+    /// Returns whether the shard has this placement.
     #[must_use]
     pub fn is_reached(&self, shard: &ShardView) -> bool {
         let mut held = shard.replicas.clone();
@@ -40,26 +38,26 @@ impl Place {
     }
 }
 
-/// Why a move is made.
+/// The reason for a move.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reason {
-    /// The replica was found to differ from the majority's.
+    /// The replica diverged from the majority.
     Differs,
     /// The shard has too few replicas.
     Missing,
-    /// A node drains or is gone.
+    /// A node is draining or gone.
     Leaves,
-    /// The shard has more replicas than it is to have.
+    /// The shard has too many replicas.
     Surplus,
-    /// Some nodes hold or lead more than others.
+    /// Replicas or leaders are unbalanced.
     Uneven,
     /// The leader's disk is full.
     Full,
     /// The leader's clock is wrong.
     WrongClock,
-    /// An operator asked for this lead.
+    /// An operator requested this leader.
     Transfer,
-    /// A rebalance asked for it.
+    /// A rebalance requested the move.
     Rebalance,
 }
 
@@ -75,11 +73,11 @@ impl From<Wish> for Reason {
 impl std::fmt::Display for Reason {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         out.write_str(match self {
-            Reason::Differs => "the replica differs",
+            Reason::Differs => "the replica diverged",
             Reason::Missing => "a replica is missing",
-            Reason::Leaves => "a node drains or is gone",
-            Reason::Surplus => "one replica too many",
-            Reason::Uneven => "nodes hold or lead unequal numbers",
+            Reason::Leaves => "a node is draining or gone",
+            Reason::Surplus => "surplus replica",
+            Reason::Uneven => "replicas or leaders are unbalanced",
             Reason::Full => "the leader's disk is full",
             Reason::WrongClock => "the leader's clock is wrong",
             Reason::Transfer => "transfer",

@@ -1,8 +1,8 @@
-//! Tests of placement: carried out move by move, every start comes to rest evenly spread.
+//! Tests that planning converges to a balanced placement from any starting point.
 
 use super::*;
 
-/// The moves without their reasons.
+/// Returns the moves without their reasons.
 fn next_moves(view: &View, limit: usize) -> Vec<Move> {
     let moves = super::next_moves(view, limit);
     moves.into_iter().map(|(step, _)| step).collect()
@@ -49,7 +49,7 @@ fn carry_out(view: &mut View, step: Move) {
         Move::RemoveReplica { node, .. } => {
             assert!(shard.replicas.len() > 1);
             shard.replicas.retain(|replica| *replica != node);
-            assert_ne!(shard.leader, Some(node), "the lead is handed over first");
+            assert_ne!(shard.leader, Some(node), "leadership is transferred first");
         }
         Move::TransferLead { to, .. } => {
             assert!(shard.replicas.contains(&to));
@@ -58,7 +58,7 @@ fn carry_out(view: &mut View, step: Move) {
     }
 }
 
-/// Carries moves out, a few at a time, until none is left.
+/// Executes moves, a few at a time, until none is left.
 fn settle(view: &mut View) -> usize {
     let mut moves = 0;
     loop {
@@ -70,7 +70,7 @@ fn settle(view: &mut View) -> usize {
             carry_out(view, step);
             moves += 1;
         }
-        assert!(moves < 2000, "it comes to rest");
+        assert!(moves < 2000, "planning converges");
     }
 }
 
@@ -94,7 +94,7 @@ fn assert_even(view: &View, replicas: usize) {
     let (least, most) = spread(view, |shard, node| shard.replicas.contains(&node));
     assert!(most - least <= 1, "replicas: {least} to {most}");
     let (least, most) = spread(view, |shard, node| shard.leader == Some(node));
-    assert!(most - least <= 1, "leads: {least} to {most}");
+    assert!(most - least <= 1, "leaderships: {least} to {most}");
 }
 
 #[test]
@@ -236,7 +236,7 @@ fn a_full_node_keeps_its_replicas_and_gives_its_leads_away() {
             .iter()
             .all(|shard| shard.leader != Some(node(1)))
     );
-    // Nobody can take anything: nothing moves.
+    // No node can take work, so nothing moves.
     for health in view.nodes.values_mut() {
         *health = Health::Full;
     }
@@ -259,7 +259,7 @@ fn a_replica_that_differs_goes_and_comes_back_when_it_begins_anew() {
     };
     view.shards[0].leader = None;
     view.shards[0].fenced = vec![out];
-    assert_eq!(of_shard(&view), [], "nobody could take it out");
+    assert_eq!(of_shard(&view), [], "no leader can remove it");
     view.shards[0].leader = Some(node(1));
     let step = Move::RemoveReplica { shard, node: out };
     assert_eq!(next_moves(&view, 1), [step]);
@@ -316,16 +316,16 @@ fn a_lead_that_was_asked_for_stays_though_it_is_uneven_and_goes_where_its_node_d
     assert_eq!(leads(&view), (0, 6));
     view.nodes.insert(node(2), Health::Draining);
     settle(&mut view);
-    assert_eq!(leads(&view), (3, 3), "of the two that are left");
+    assert_eq!(leads(&view), (3, 3), "on the two remaining nodes");
     view.nodes.insert(node(2), Health::Alive);
     settle(&mut view);
-    assert_eq!(leads(&view), (0, 6), "what was asked for is not forgotten");
+    assert_eq!(leads(&view), (0, 6), "the request is retained");
     view.shards.iter_mut().for_each(|shard| shard.place = None);
     settle(&mut view);
     assert_even(&view, 3);
 }
 
-/// What the leads, or the replicas, of each node do.
+/// Returns each node's load from its leaderships or its replicas.
 fn load_of(view: &View, loads: &BTreeMap<ShardId, u64>, leads: bool) -> Vec<u64> {
     let has = |shard: &ShardView, node: NodeId| match leads {
         true => shard.leader == Some(node),
@@ -350,7 +350,7 @@ fn a_rebalance_makes_load_even_keeps_numbers_even_and_comes_to_rest() {
     for count in 2..=6 {
         let ids: Vec<u64> = (1..=count).collect();
         let mut view = view(&ids, 24, 3);
-        // One node leads and holds what is busy.
+        // One node leads all busy shards.
         let busy = |shard: &ShardView| shard.leader == Some(node(1));
         let loads: BTreeMap<ShardId, u64> = view
             .shards
@@ -373,10 +373,10 @@ fn a_rebalance_makes_load_even_keeps_numbers_even_and_comes_to_rest() {
             place.is_none_or(|place| place.is_reached(one))
         }));
         view.shards.iter_mut().for_each(|shard| shard.place = None);
-        assert_eq!(settle(&mut view), 0, "numbers stayed even");
+        assert_eq!(settle(&mut view), 0, "counts stayed balanced");
         assert_even(&view, 3.min(count as usize));
         let after = spread_of(&view);
-        println!("{count} nodes, {moves} moves: spread of leads' load {before} to {after}");
+        println!("{count} nodes, {moves} moves: spread of leader load {before} to {after}");
         assert!(after * 2 < before, "{count} nodes: {before} to {after}");
         assert_eq!(even_by_load(&view, &loads), [], "{count} nodes");
     }

@@ -1,4 +1,4 @@
-//! The requests of open calls to services: for the dispatchers, for the leader before it sends one, and for `get`.
+//! Reads the requests of open service calls, for the dispatchers, the leader and `troupe get`.
 
 use serde::{Deserialize, Serialize};
 use transport::MessageId;
@@ -11,21 +11,21 @@ use crate::store::StateRead;
 /// The status of the request of an open call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RequestStatus {
-    /// What it waits for.
+    /// The request's state.
     pub place: RequestPlace,
-    /// Attempts that have failed.
+    /// The number of failed attempts.
     pub attempts: u32,
-    /// Why the latest of them failed.
+    /// The error of the latest failed attempt.
     pub last_error: Option<AttemptError>,
-    /// When it is given up, in milliseconds of shard time.
+    /// The expiry time, in milliseconds of shard time.
     pub expires_ms: u64,
 }
 
-/// The status of a call's request, if this shard has it.
+/// Returns the status of a call's request, if this shard has it.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn status(reader: &dyn StateRead, call: &CallId) -> Result<Option<RequestStatus>, QueryError> {
     let Some(request) = request_of_call(reader, call)? else {
         return Ok(None);
@@ -38,11 +38,11 @@ pub fn status(reader: &dyn StateRead, call: &CallId) -> Result<Option<RequestSta
     }))
 }
 
-/// Whether a call still waits for this request.
+/// Returns whether a call still waits for this request.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn is_wanted(
     reader: &dyn StateRead,
     call: &CallId,
@@ -55,7 +55,7 @@ pub fn is_wanted(
     )
 }
 
-/// Whether the withdrawal of a call waits in the run queue.
+/// Returns whether the withdrawal of a call is in the run queue.
 pub(crate) fn is_withdrawn(reader: &dyn StateRead, call: &CallId) -> Result<bool, QueryError> {
     Ok(reader.get(&keys::call_withdrawn(call))?.is_some())
 }

@@ -1,7 +1,7 @@
-//! How many instances of each name do what, and those that do one thing.
+//! Reads instance counts by name and status, and lists instances by status.
 //!
-//! Before it: `list` and its counts. After it: what `shard::census` keeps. Guarantees: neither reads an instance that is
-//! not shown; there is no answer while the shard has not counted all. Leaves to others: looking through them instead.
+//! These queries read no instance that they do not return. They return `None` until the shard has counted all its
+//! instances.
 
 use transport::{Address, Namespace};
 
@@ -12,11 +12,11 @@ use crate::record::Counted;
 use crate::record::{Census, Standing};
 use crate::store::{StateRead, prefix_end, successor};
 
-/// The counts of the names of a namespace or of all, in order, after one; at most a page of them.
+/// Returns one page of instance counts by name, after `after`, for one namespace or all.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn census(
     reader: &dyn StateRead,
     namespace: Option<&Namespace>,
@@ -35,11 +35,11 @@ pub fn census(
     read.collect::<Result<_, _>>().map(Some)
 }
 
-/// How many messages wait for the instances of each name, where any do; at most a page of names.
+/// Returns one page of the names that have mailbox messages, with their numbers.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn backlog(reader: &dyn StateRead) -> Result<Vec<(Address, u64)>, QueryError> {
     let prefix = keys::backlogs();
     let page = reader.scan(&prefix, prefix_end(&prefix).as_deref(), PAGE_ROWS_MAX)?;
@@ -47,11 +47,11 @@ pub fn backlog(reader: &dyn StateRead) -> Result<Vec<(Address, u64)>, QueryError
     read.collect()
 }
 
-/// Instances of a namespace or of one name that do this, in the order of their keys, after one, at most `limit`.
+/// Returns up to `limit` instances of a namespace or name that have this status, in key order, after `after`.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn standing(
     reader: &dyn StateRead,
     standing: Standing,
@@ -75,7 +75,7 @@ pub fn standing(
     let mut found = Vec::with_capacity(page.len());
     for (key, bytes) in page {
         let address: Address = decode(&key, &bytes)?;
-        // It may do something else by now.
+        // The status may have changed since the scan.
         let there = instance(reader, &address)?;
         found.extend(there.filter(|view| view.standing() == standing));
     }

@@ -1,8 +1,4 @@
-//! What channels still owe, read by the leader's pump.
-//!
-//! Before it: a pump that starts, or whose target named a number. After it: a batch on the bus.
-//! Guarantees: parcels without gaps from the number asked for, within a bound of bytes.
-//! Leaves to others: sending and acknowledging.
+//! Reads the positions of channels and their unacknowledged parcels, for the leader to send.
 
 use transport::{Incarnation, ShardId};
 
@@ -12,24 +8,24 @@ use crate::limits::{CHANNEL_BATCH_PARCELS, PAGE_ROWS_MAX};
 use crate::record::OutboundRecord;
 use crate::store::StateRead;
 
-/// Where a channel stands at its source.
+/// The position of a channel at its source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ChannelHead {
-    /// The shard that takes its parcels.
+    /// The receiving shard.
     pub target: ShardId,
-    /// Which life of it.
+    /// Its incarnation.
     pub target_incarnation: Incarnation,
-    /// Number of the next parcel that will be put in; the first has number 1.
+    /// The number of the next parcel, from 1.
     pub next: u64,
-    /// Number of the last parcel that the target has; 0 for none.
+    /// The number of the last acknowledged parcel; 0 for none.
     pub acked: u64,
 }
 
-/// All channels that this shard ever sent through.
+/// Returns all outbound channels of this shard.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn channels(reader: &dyn StateRead) -> Result<Vec<ChannelHead>, QueryError> {
     let mut heads = Vec::new();
     let mut from = vec![keys::OUTBOUND];
@@ -53,11 +49,11 @@ pub fn channels(reader: &dyn StateRead) -> Result<Vec<ChannelHead>, QueryError> 
     }
 }
 
-/// The number of the last parcel that this shard has put into its channel to `target`; 0 for none.
+/// Returns the number of the last parcel added to the channel to `target`; 0 for none.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn sent(reader: &dyn StateRead, target: ShardId) -> Result<u64, QueryError> {
     let heads = channels(reader)?;
     let to_target = heads.iter().filter(|head| head.target == target);
@@ -65,17 +61,16 @@ pub fn sent(reader: &dyn StateRead, target: ShardId) -> Result<u64, QueryError> 
     Ok(latest.map_or(0, |head| head.next - 1))
 }
 
-/// The number of the last parcel that this shard has taken from its channel from `source`; 0 for
-/// none.
+/// Returns the number of the last parcel accepted from `source`; 0 for none.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn taken(reader: &dyn StateRead, source: ShardId) -> Result<u64, QueryError> {
     let from = keys::inbound(source, Incarnation(0));
     let until = keys::inbound(ShardId(source.0 + 1), Incarnation(0));
     let mut latest = 0;
-    // One for each life of the source, the latest last.
+    // There is one record per incarnation of the source, latest last.
     for (key, bytes) in reader.scan(&from, Some(&until), PAGE_ROWS_MAX)? {
         let (_, _, last): (ShardId, Incarnation, u64) = decode(&key, &bytes)?;
         latest = last;
@@ -83,11 +78,11 @@ pub fn taken(reader: &dyn StateRead, source: ShardId) -> Result<u64, QueryError>
     Ok(latest)
 }
 
-/// The number of the last cut that a shard has made; 0 before the first.
+/// Returns the number of the shard's last backup cut; 0 before the first.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn last_cut(reader: &dyn StateRead) -> Result<u64, QueryError> {
     match reader.get(&[keys::CUT])? {
         Some(bytes) => decode(&[keys::CUT], &bytes),
@@ -95,12 +90,12 @@ pub fn last_cut(reader: &dyn StateRead) -> Result<u64, QueryError> {
     }
 }
 
-/// The parcels of a channel from number `first` on: at least one where there is one, then as many
-/// as fit `bytes_max`. None where the channel has nothing from there on.
+/// Returns consecutive parcels from number `first`: at least one, and as many as fit into `bytes_max`. Returns `None`
+/// if there are none.
 ///
 /// # Errors
 ///
-/// The store's.
+/// Fails if the store fails.
 pub fn channel(
     reader: &dyn StateRead,
     target: ShardId,
@@ -115,7 +110,7 @@ pub fn channel(
     let mut bytes = 0;
     let mut number = first;
     for (key, parcel) in page {
-        // What was acknowledged is gone: a pump that asks for it starts where the channel does.
+        // Acknowledged parcels are deleted, so the batch may start after `first`.
         if parcels.is_empty() {
             number = crate::keys::number_of(&key)?;
         }
@@ -133,7 +128,7 @@ pub fn channel(
         target_incarnation,
         first: number,
         parcels,
-        // Read after the parcels: none of them is from after a later cut.
+        // Read after the parcels, so that none of them follows a later cut.
         cut: last_cut(reader)?,
     }))
 }

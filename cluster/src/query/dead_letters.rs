@@ -1,18 +1,15 @@
-//! Pages of dead letters.
-//!
-//! Before it: `GET /v1/dead-letters` and its command. After it: the store.
-//! Guarantees: newest last, by number. Leaves to others: sending them again (a command).
+//! Reads dead letters, oldest first.
 
 use crate::keys::{self, QueryError, decode, number_of};
 use crate::limits::PAGE_ROWS_MAX;
 use crate::record::DeadLetter;
 use crate::store::StateRead;
 
-/// Dead letters with numbers from `from` on, at most `limit`.
+/// Returns up to `limit` dead letters, starting at number `from`.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn dead_letters(
     reader: &dyn StateRead,
     from: u64,
@@ -30,11 +27,11 @@ pub fn dead_letters(
         .collect()
 }
 
-/// One dead letter.
+/// Returns the dead letter with this number.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn dead_letter(reader: &dyn StateRead, number: u64) -> Result<Option<DeadLetter>, QueryError> {
     let key = keys::dead_letter(number);
     match reader.get(&key)? {

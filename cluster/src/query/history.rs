@@ -1,28 +1,25 @@
-//! How much history a shard keeps.
-//!
-//! Before it: metrics, and the leader's driver, which prunes. After it: the store.
-//! Guarantees: what the shard's own counters say. Leaves to others: how much may stay.
+//! Reads the size of a shard's history, for metrics and pruning.
 
 use crate::keys::{self, QueryError, decode};
 use crate::record::Meta;
 use crate::store::StateRead;
 
-/// The history of all instances of a shard.
+/// The size of the history of all instances in a shard.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct HistorySize {
-    /// Bytes of steps, with what points to them, about: before the store's own packing.
+    /// The approximate bytes of steps and their index entries, before compression.
     pub bytes: u64,
-    /// Steps that went before their time, for want of room.
+    /// The number of steps pruned early to free space.
     pub pruned_steps: u64,
-    /// Records of messages that are no steps.
+    /// The number of message records outside history.
     pub message_records: u64,
 }
 
-/// The size of a shard's history.
+/// Returns the size of a shard's history.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn history_size(reader: &dyn StateRead) -> Result<HistorySize, QueryError> {
     let Some(bytes) = reader.get(&[keys::META])? else {
         return Ok(HistorySize::default());

@@ -1,7 +1,4 @@
-//! Instances: one, pages of many, and the history of one.
-//!
-//! Before it: `get`, `list` and `history` handlers. After it: the store.
-//! Guarantees: a view is the instance between two entries. Leaves to others: filters, JSON.
+//! Reads instances and their history.
 
 use bytes::Bytes;
 use transport::{Address, Namespace, RunId};
@@ -15,58 +12,58 @@ use crate::record::{
 };
 use crate::store::{Pair, StateRead, prefix_end, successor};
 
-/// One instance as it is shown.
+/// The public view of an instance.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct InstanceView {
     /// Its address.
     pub address: Address,
     /// Its current or last run.
     pub run: RunId,
-    /// Where it is in its life.
+    /// Its lifecycle status.
     pub status: InstanceStatus,
-    /// Steps of its history, over all its runs.
+    /// The number of history steps, over all its runs.
     pub step: u64,
-    /// The first of them that is still kept.
+    /// The first retained step.
     pub history_first: u64,
-    /// The program that its run began with.
+    /// The program of its run.
     pub program: ProgramId,
-    /// Which worker of the program.
+    /// The worker within the program.
     pub worker: String,
-    /// The encoded run between two turns, where it runs; [`super::open_states`] shows it.
+    /// The encoded run; [`super::open_states`] decodes its states.
     pub snapshot: Option<Bytes>,
-    /// Messages that wait.
+    /// The number of messages in its mailbox.
     pub mailbox: u64,
-    /// Failures in a row.
+    /// The number of consecutive failures.
     pub failures: u32,
-    /// While it rests after a failure: until when, in milliseconds of shard time.
+    /// The end of the current backoff, in milliseconds of shard time.
     pub rests_until_ms: Option<u64>,
-    /// Whether it was told to take nothing for now.
+    /// Whether it is paused.
     pub is_paused: bool,
-    /// When its run began, in milliseconds of shard time.
+    /// When its run started, in milliseconds of shard time.
     pub started_ms: u64,
     /// When its run ended.
     pub ended_ms: Option<u64>,
     /// The value of `complete`.
     pub result: Option<Body>,
-    /// Its last error, where it failed or rests.
+    /// Its last error, if it has failed or is backing off.
     pub error: Option<Failure>,
-    /// Values that it emitted as a root, in number.
+    /// The number of values that it has emitted to its output.
     pub emitted: u64,
 }
 
 impl InstanceView {
-    /// What it does, as people see it.
+    /// Returns the status shown to users.
     #[must_use]
     pub fn standing(&self) -> Standing {
         Standing::new(self.status, self.is_paused, self.rests_until_ms.is_some())
     }
 }
 
-/// One instance.
+/// Returns the instance at this address.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn instance(
     reader: &dyn StateRead,
     address: &Address,
@@ -74,33 +71,32 @@ pub fn instance(
     Ok(record(reader, address)?.map(view))
 }
 
-/// When the next delay or time limit of an instance ends, in milliseconds of shard time.
+/// Returns when the instance's next delay or timeout ends, in milliseconds of shard time.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn next_timer(reader: &dyn StateRead, address: &Address) -> Result<Option<u64>, QueryError> {
     let timers = record(reader, address)?.map(|record| record.timers);
     let due = timers.into_iter().flatten().map(|timer| timer.due_ms);
     Ok(due.min())
 }
 
-/// Whether messages wait for an instance, and it has left all of them for a later wait.
+/// Returns whether the instance has mailbox messages and has deferred all of them to a later wait.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn keeps(reader: &dyn StateRead, address: &Address) -> Result<bool, QueryError> {
     let mailbox = record(reader, address)?.map(|record| record.mailbox);
     Ok(mailbox.is_some_and(|mailbox| mailbox.waiting > 0 && !mailbox.has_more()))
 }
 
-/// Instances of one name, or of all names of the namespace, in the order of their keys; after
-/// `after`, at most `limit`.
+/// Returns up to `limit` instances of a name or a namespace, in key order, after `after`.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn instances(
     reader: &dyn StateRead,
     namespace: &Namespace,
@@ -125,12 +121,11 @@ pub fn instances(
     page.into_iter().map(whole).collect()
 }
 
-/// Steps `from`, … of an instance's history, at most `limit`. Empty where there is no such
-/// instance.
+/// Returns up to `limit` history steps, starting at `from`. Empty if the instance does not exist.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn history(
     reader: &dyn StateRead,
     address: &Address,
@@ -151,12 +146,12 @@ pub fn history(
         .collect()
 }
 
-/// The last frame of an instance at a step or before it, with its step. None where none is kept any more, or the
-/// history is older than frames are.
+/// Returns the last frame at or before step `at`, with its step. Returns `None` if none is retained, or the history
+/// predates frames.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn frame(
     reader: &dyn StateRead,
     address: &Address,
@@ -176,12 +171,12 @@ pub fn frame(
     Ok(None)
 }
 
-/// What a running instance was in a program that it left with its last step. None where it did something since, or no
-/// state was converted.
+/// Returns the frame from before a migration out of `program`, if that migration was the instance's last step and
+/// converted a state.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn unconverted(
     reader: &dyn StateRead,
     address: &Address,
@@ -193,7 +188,7 @@ pub fn unconverted(
     }
 }
 
-/// The frame of a run from before its last step, if that step took it out of `program`.
+/// Returns the frame from before the run's last step, if that step migrated it out of `program`.
 pub(crate) fn frame_before(
     reader: &dyn StateRead,
     record: &InstanceRecord,
@@ -207,7 +202,7 @@ pub(crate) fn frame_before(
         return Ok(None);
     };
     let frame: FrameRecord = decode(&key, &bytes)?;
-    // Only a move gives a run another program.
+    // Only a migration changes the program of a run.
     Ok(Some(frame).filter(|frame| (frame.run, frame.program) == (record.run, program)))
 }
 

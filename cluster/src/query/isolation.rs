@@ -19,7 +19,7 @@ const MEASURED_ROWS: usize = 256;
 /// Ranges that one call of [`stored_bytes`] reads.
 const MEASURED_RANGES: usize = 128;
 
-/// The work that waits for one name in one shard.
+/// The queued work of one name in one shard.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Backlog {
     /// Its deferred jobs.
@@ -30,7 +30,7 @@ pub struct Backlog {
     pub is_paused: bool,
 }
 
-/// What a namespace uses in one shard, as far as that is known without a scan.
+/// The usage of a namespace in one shard that is known without a scan.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Usage {
     /// Its quota, if it has one.
@@ -41,7 +41,7 @@ pub struct Usage {
     pub has_backlog: bool,
 }
 
-/// Where [`stored_bytes`] continues.
+/// The cursor of [`stored_bytes`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct UsageCursor {
     /// The first key of an instance that has not been measured completely.
@@ -50,7 +50,7 @@ pub struct UsageCursor {
     data: Vec<u8>,
 }
 
-/// All values under a prefix.
+/// Reads all values under a prefix.
 fn values<T: DeserializeOwned>(
     reader: &dyn StateRead,
     prefix: &[u8],
@@ -69,7 +69,7 @@ fn values<T: DeserializeOwned>(
     }
 }
 
-/// All rows of a small table.
+/// Reads all rows of a small table.
 pub(crate) fn rows<K: DeserializeOwned, V: DeserializeOwned>(
     reader: &dyn StateRead,
     table: [u8; 2],
@@ -84,19 +84,21 @@ fn lanes(
     Ok(lanes.filter_map(|(name, lane)| Some((name?, lane))))
 }
 
-/// The budget of a command under fair scheduling; `None` if the shard does not schedule fairly.
+/// Returns the budget of a command under fair scheduling, or `None` if that is disabled.
 ///
 /// # Errors
-/// The store's, or a corrupt record.
+///
+/// Fails if the store fails or a record is corrupt.
 pub fn share(reader: &dyn StateRead) -> Result<Option<u64>, QueryError> {
     let bytes = reader.get(&keys::SHARE)?;
     bytes.map(|bytes| decode(&keys::SHARE, &bytes)).transpose()
 }
 
-/// The names that have a backlog or are paused.
+/// Returns the names that have a backlog or are paused.
 ///
 /// # Errors
-/// The store's, or a corrupt record.
+///
+/// Fails if the store fails or a record is corrupt.
 pub fn backlogs(reader: &dyn StateRead) -> Result<BTreeMap<Address, Backlog>, QueryError> {
     let mut all = BTreeMap::<Address, Backlog>::new();
     for (name, lane) in lanes(reader)? {
@@ -113,18 +115,20 @@ pub fn backlogs(reader: &dyn StateRead) -> Result<BTreeMap<Address, Backlog>, Qu
     Ok(all)
 }
 
-/// The namespaces that have a quota.
+/// Returns the namespaces that have a quota.
 ///
 /// # Errors
-/// The store's, or a corrupt record.
+///
+/// Fails if the store fails or a record is corrupt.
 pub fn quotas(reader: &dyn StateRead) -> Result<Vec<(Namespace, QuotaRecord)>, QueryError> {
     rows(reader, keys::QUOTAS)
 }
 
-/// The quota and the running instances of a namespace.
+/// Returns the quota and the number of running instances of a namespace.
 ///
 /// # Errors
-/// The store's, or a corrupt record.
+///
+/// Fails if the store fails or a record is corrupt.
 pub fn usage(reader: &dyn StateRead, namespace: &Namespace) -> Result<Usage, QueryError> {
     let key = keys::row(keys::QUOTAS, namespace);
     let row = reader
@@ -142,11 +146,12 @@ pub fn usage(reader: &dyn StateRead, namespace: &Namespace) -> Result<Usage, Que
     })
 }
 
-/// Measures a bounded part of what a namespace stores: deferred jobs, and instances with their frames, mailboxes,
-/// history and output. Returns the bytes, and a cursor unless the measurement is complete.
+/// Measures a bounded part of a namespace's data: deferred jobs, and instances with their frames, mailboxes, history
+/// and output. Returns the bytes, and a cursor unless the measurement is complete.
 ///
 /// # Errors
-/// The store's, or a corrupt record.
+///
+/// Fails if the store fails or a record is corrupt.
 pub fn stored_bytes(
     reader: &dyn StateRead,
     namespace: &Namespace,
@@ -192,9 +197,9 @@ pub fn stored_bytes(
     Ok((bytes, Some(cursor)))
 }
 
-/// The next rows of an instance's data from a key on; empty if there are no more.
+/// Reads the next rows of an instance's data from a key; empty if there are no more.
 fn next_data(reader: &dyn StateRead, slot: u64, from: &[u8]) -> Result<Vec<Pair>, QueryError> {
-    // In the order of their families, so that one key says how far the walk has come.
+    // Visit the families in key order, so that one key can serve as the cursor.
     for key in [keys::frame, keys::mailbox, keys::history, keys::output] {
         let (first, end) = (key(slot, 0), key(slot, u64::MAX));
         if from < end.as_slice() {

@@ -1,8 +1,6 @@
-//! What a message was, in a word for people: its `type`, or what kind of input it was.
+//! Labels a message in traces with its `type` field or the kind of its input.
 //!
-//! Before it: traces, which list messages by id. After it: history, dead letters and output, which hold
-//! the bodies. Guarantees: short, and the same on every replica. Leaves to others: showing. What a
-//! service took, or what waits, is a `message`: its body is gone or elsewhere.
+//! A message that is queued or was sent to a service is labelled `message`, because its body is not at hand.
 
 use super::instances::history;
 use super::{dead_letter, output};
@@ -11,14 +9,14 @@ use crate::message::Body;
 use crate::record::{MessageFate, MessageRecord, TurnInput};
 use crate::store::StateRead;
 
-/// Letters of a `type` that are shown.
+/// The maximum number of characters of a `type` to show.
 const TYPE_LETTERS_MAX: usize = 64;
 
-/// The kind of a message of this shard.
+/// Returns the label of a message in this shard.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn kind(reader: &dyn StateRead, message: &MessageRecord) -> Result<String, QueryError> {
     let (named, other) = match &message.fate {
         MessageFate::Applied { step, .. } => {
@@ -64,7 +62,7 @@ pub fn kind(reader: &dyn StateRead, message: &MessageRecord) -> Result<String, Q
     Ok(named.unwrap_or_else(|| other.to_owned()))
 }
 
-/// The `type` of a body, where it has one that is a text.
+/// Returns the `type` field of a body, if it is a string.
 fn type_of(body: &Body) -> Option<String> {
     let body = body.data().ok()?;
     let named = body.property("type")?.as_text()?.to_string_lossy();

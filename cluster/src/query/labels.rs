@@ -1,7 +1,4 @@
-//! Instances by their labels.
-//!
-//! Before it: `list --where`. After it: what `shard::turns::labels` keeps. Guarantees: only instances with the first label
-//! are looked at. Leaves to others: going from shard to shard.
+//! Finds instances by label, for `list --where`. Only instances with the first label are scanned.
 
 use transport::{Address, Namespace};
 
@@ -14,15 +11,15 @@ use crate::store::{StateRead, prefix_end, successor};
 /// A name and its value.
 pub type Label = (String, String);
 
-/// Instances, and the one behind which the next page begins.
+/// Instances, and the cursor for the next page.
 type Page = (Vec<InstanceView>, Option<Address>);
 
-/// Instances of a namespace or of one name that have all of these labels, in the order of their keys, after one; at most
-/// `limit` are looked at.
+/// Returns the instances of a namespace or name that have all these labels, in key order, after `after`. Scans at most
+/// `limit` instances.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn labelled(
     reader: &dyn StateRead,
     wanted: &[Label],
@@ -61,11 +58,11 @@ pub fn labelled(
     Ok((found, last.filter(|_| page.len() == limit)))
 }
 
-/// The labels of an instance, and why it has none where its script failed to say them.
+/// Returns the labels of an instance, or the error that prevented computing them.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn labels(reader: &dyn StateRead, address: &Address) -> Result<LabelsRecord, QueryError> {
     let Some(instance) = record(reader, address)? else {
         return Ok(LabelsRecord::default());

@@ -1,17 +1,14 @@
-//! Which version of what scripts mean a shard follows, and within which limits.
-//!
-//! Before it: `Follow` and `Configure` in the shard's log. After it: the shard when it opens, and the leader's driver.
-//! Guarantees: a log without them means the oldest version, and the defaults. Leaves to others: what is to be followed.
+//! Reads the semantics version and the limits of a shard.
 
 use crate::keys::{self, QueryError, decode};
 use crate::limits::ShardLimits;
 use crate::store::StateRead;
 
-/// The version in force, see `vm::semantics`.
+/// Returns the active semantics version (`vm::semantics`); the oldest one if none was set.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn semantics(reader: &dyn StateRead) -> Result<u32, QueryError> {
     match reader.get(&[keys::SEMANTICS])? {
         Some(bytes) => decode(&[keys::SEMANTICS], &bytes),
@@ -19,11 +16,11 @@ pub fn semantics(reader: &dyn StateRead) -> Result<u32, QueryError> {
     }
 }
 
-/// The limits in force.
+/// Returns the active limits; the defaults if none were set.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn limits(reader: &dyn StateRead) -> Result<ShardLimits, QueryError> {
     match reader.get(&[keys::LIMITS])? {
         Some(bytes) => decode(&[keys::LIMITS], &bytes),

@@ -1,8 +1,6 @@
-//! Messages by id, and the part of a story that this shard knows.
+//! Reads messages by id, and this shard's part of a story.
 //!
-//! Before it: `GET /v1/messages/{id}` and `…/trace`, asked of all shards. After it: the store.
-//! Guarantees: a story is found by the tag that its messages' ids begin with, without an index.
-//! Leaves to others: joining the shards' parts into a tree.
+//! The ids of a story's messages start with a common tag, so finding them needs no index.
 
 use transport::MessageId;
 use vm::StepKey;
@@ -14,11 +12,11 @@ use crate::message::Body;
 use crate::record::{MessageFate, MessageRecord, ReplyRecord, StoredMessage, TurnInput};
 use crate::store::{StateRead, prefix_end, successor};
 
-/// What became of a message in this shard.
+/// Returns this shard's record of a message.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn message(reader: &dyn StateRead, id: MessageId) -> Result<Option<MessageRecord>, QueryError> {
     let key = keys::message(id);
     match reader.get(&key)? {
@@ -27,11 +25,11 @@ pub fn message(reader: &dyn StateRead, id: MessageId) -> Result<Option<MessageRe
     }
 }
 
-/// What a worker has replied to the client of a message.
+/// Returns a worker's reply to the client that sent a message.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn reply(reader: &dyn StateRead, message: MessageId) -> Result<Option<Body>, QueryError> {
     let key = keys::reply(message);
     let Some(bytes) = reader.get(&key)? else {
@@ -41,22 +39,23 @@ pub fn reply(reader: &dyn StateRead, message: MessageId) -> Result<Option<Body>,
     Ok(Some(reply.body))
 }
 
-/// Whether a message is a request to a service that is neither answered nor given up.
+/// Returns whether a message is an open service request.
 ///
 /// # Errors
 ///
-/// The store's.
+/// Fails if the store fails.
 pub fn is_asked(reader: &dyn StateRead, id: MessageId) -> Result<bool, QueryError> {
     Ok(reader.get(&keys::request(id))?.is_some())
 }
 
-/// Messages of the story of `id` (its root, or any message of it) in this shard, in the order of
-/// their ids; after `after`, at most `limit`. Two stories may share a tag: compare the roots. A deploy that gave an
-/// instance a new program followed from no message, and is left out.
+/// Returns up to `limit` messages of the story that contains `id`, in id order, after `after`.
+///
+/// Two stories may share a tag, so the caller must compare the roots. Migration steps are omitted, because no message
+/// caused them.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn story(
     reader: &dyn StateRead,
     id: MessageId,
@@ -72,7 +71,7 @@ pub fn story(
     let limit = limit.min(PAGE_ROWS_MAX);
     let follows = |input: &TurnInput| !matches!(input, TurnInput::Moved { .. });
     let mut records = Vec::with_capacity(limit);
-    // What is left out makes room for more, so that a page with fewer records is the last one.
+    // Replace omitted records, so that a short page is always the last one.
     while records.len() < limit {
         let page = reader.scan(&from, until.as_deref(), limit - records.len())?;
         let Some((last, _)) = page.last() else {
@@ -86,8 +85,7 @@ pub fn story(
     Ok(records)
 }
 
-/// Takes from history what a message that was applied does not repeat. None where its history is gone, or the input of
-/// its turn is not wanted.
+/// Completes a stored message from history. Returns `None` if its step was pruned or `is_wanted` rejects its input.
 fn complete(
     reader: &dyn StateRead,
     stored: StoredMessage,
@@ -130,11 +128,11 @@ fn complete(
     }))
 }
 
-/// The token of a step whose answer may be posted; none where the shard has made no request that could need one.
+/// Returns the webhook token of a step, or `None` if the shard has not created its secret yet.
 ///
 /// # Errors
 ///
-/// The store's.
+/// Fails if the store fails.
 pub fn answer_token(reader: &dyn StateRead, step: StepKey) -> Result<Option<[u8; 32]>, QueryError> {
     let secret = reader.get(&keys::answers())?;
     let secret = secret.and_then(|secret| <[u8; 32]>::try_from(&*secret).ok());

@@ -1,7 +1,7 @@
-//! Which step of an instance was the last at a moment.
+//! Finds the last step of an instance at a point in time.
 //!
-//! Before it: whoever asks for the past. After it: history. Guarantees: no instance shows the effect of what another had
-//! not done by then. Leaves to others: what it was after that step.
+//! The results are causally consistent: no instance shows the effect of a step that another instance had not yet
+//! executed.
 
 use serde::{Deserialize, Serialize};
 use transport::{Address, HybridTime};
@@ -11,20 +11,20 @@ use crate::keys::{self, QueryError, step};
 use crate::record::HistoryRecord;
 use crate::store::StateRead;
 
-/// A moment.
+/// A point in time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Until {
-    /// By the clock, in milliseconds since 1970.
+    /// A clock time, in milliseconds since 1970.
     Clock(u64),
-    /// Of a turn, as [`taken_at`] gives it: the same moment in every shard.
+    /// The time of a turn, from [`taken_at`], which is comparable across shards.
     Turn(HybridTime),
 }
 
-/// The last step that an instance had taken then; none where it had taken nothing that is still kept.
+/// Returns the instance's last step at that time, or `None` if no such step is retained.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn last_until(
     reader: &dyn StateRead,
     address: &Address,
@@ -40,7 +40,8 @@ pub fn last_until(
             Until::Turn(at) => taken > at,
         }))
     };
-    // Steps below `low` are not later, steps from `high` on are. Most questions are about the end.
+    // Binary search: steps below `low` are not later, steps from `high` on are. Most queries ask for the last step, so
+    // check it first.
     let (mut low, mut high) = (record.history_first, record.step + 1);
     if !is_later(record.step)? {
         low = high;
@@ -55,11 +56,11 @@ pub fn last_until(
     Ok((low > record.history_first).then(|| low - 1))
 }
 
-/// When an instance took a step. Histories of earlier versions know it to the millisecond.
+/// Returns when an instance executed a step. Steps from earlier versions have only millisecond precision.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn taken_at(
     reader: &dyn StateRead,
     address: &Address,

@@ -1,7 +1,4 @@
-//! What a root instance emitted, in pages.
-//!
-//! Before it: `GET …/outbox` and its event stream. After it: the store.
-//! Guarantees: numbers without gaps from the first that is kept. Leaves to others: following.
+//! Reads the output of a root instance in pages. The retained values are numbered without gaps.
 
 use transport::Address;
 
@@ -11,7 +8,7 @@ use crate::limits::PAGE_ROWS_MAX;
 use crate::record::OutputRecord;
 use crate::store::StateRead;
 
-/// One value.
+/// One output value.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct OutputItem {
     /// Its number, from 1.
@@ -20,10 +17,10 @@ pub struct OutputItem {
     pub record: OutputRecord,
 }
 
-/// Some of an instance's output.
+/// A page of an instance's output.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct OutputPage {
-    /// Number of the first value that is still kept.
+    /// The number of the first retained value.
     pub first: u64,
     /// Number of the next value that will be emitted.
     pub next: u64,
@@ -31,11 +28,11 @@ pub struct OutputPage {
     pub items: Vec<OutputItem>,
 }
 
-/// Values with numbers from `from` on, at most `limit`. None where there is no such instance.
+/// Returns up to `limit` values, starting at number `from`, or `None` if the instance does not exist.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn output(
     reader: &dyn StateRead,
     address: &Address,

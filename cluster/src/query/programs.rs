@@ -1,7 +1,4 @@
-//! Programs that a shard holds, and the names that they serve there.
-//!
-//! Before it: handlers that show state or replay history. After it: the store.
-//! Guarantees: every program that a live instance uses is there. Leaves to others: keeping what was decoded.
+//! Reads the programs installed in a shard, and decodes runs with them.
 
 use bytes::Bytes;
 use transport::Namespace;
@@ -13,11 +10,11 @@ use crate::message::ProgramId;
 use crate::record::NameRecord;
 use crate::store::StateRead;
 
-/// The encoding of a program.
+/// Returns an encoded program.
 ///
 /// # Errors
 ///
-/// The store's.
+/// Fails if the store fails.
 pub fn installed_program(
     reader: &dyn StateRead,
     program: ProgramId,
@@ -25,12 +22,11 @@ pub fn installed_program(
     Ok(reader.get(&keys::program(program))?)
 }
 
-/// A program that this shard holds, decoded, with the bytes of its encoding. Decoding takes time: keep
-/// it for the next instance.
+/// Returns a decoded program and its encoded size. Decoding is slow, so callers should cache the result.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt program.
+/// Fails if the store fails or a record is corrupt.
 pub fn decoded_program(
     reader: &dyn StateRead,
     program: ProgramId,
@@ -45,11 +41,11 @@ pub fn decoded_program(
     }
 }
 
-/// The run of an instance that runs `program`, between two turns; none where it never waited.
+/// Decodes the run of an instance of `program`, or returns `None` if it has no snapshot.
 ///
 /// # Errors
 ///
-/// A run that does not fit its program.
+/// Fails if the snapshot does not match the program.
 pub fn run(
     program: &vm::Program,
     instance: &InstanceView,
@@ -62,12 +58,11 @@ pub fn run(
     })
 }
 
-/// The open `withState` blocks of an instance that runs `program`, outermost first; empty where it
-/// never waited.
+/// Returns the values of the instance's open `withState` blocks, outermost first. Empty if it has no snapshot.
 ///
 /// # Errors
 ///
-/// A run that does not fit its program.
+/// Fails if the snapshot does not match the program.
 pub fn open_states(
     program: &vm::Program,
     instance: &InstanceView,
@@ -76,12 +71,12 @@ pub fn open_states(
     Ok(run.map_or_else(Vec::new, |run| run.open_states()))
 }
 
-/// The result of an instance of a reactive function that runs `program`, as people see it; none of
-/// another instance, and before its first turn.
+/// Returns the result of a reactive function in the form shown to users. Returns `None` for other instances, and before
+/// the first turn.
 ///
 /// # Errors
 ///
-/// A run that does not fit its program.
+/// Fails if the snapshot does not match the program.
 pub fn shown_result(
     program: &vm::Program,
     instance: &InstanceView,
@@ -90,11 +85,11 @@ pub fn shown_result(
     Ok(run.and_then(|run| run.shown_result()))
 }
 
-/// The program that serves a name in this shard.
+/// Returns the program that serves a name in this shard.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn active_program(
     reader: &dyn StateRead,
     namespace: &Namespace,

@@ -1,8 +1,7 @@
-//! What a shard remembers of requests for a while, by a hash that names them.
+//! Reads the receipts by which a shard deduplicates client requests, calls and replies.
 //!
-//! Before it: idempotency keys, questions and answers that may come again. After it: the store.
-//! Guarantees: the same request gets the answer that it got; another one with its name is told so. Leaves to others:
-//! writing and forgetting (`shard::requests`).
+//! A repeated request gets its original outcome, and a different request with the same key is rejected.
+//! `shard::requests` writes and expires the receipts.
 
 use serde::{Deserialize, Serialize};
 use transport::MessageId;
@@ -21,7 +20,7 @@ pub(crate) struct Record {
     pub(crate) expires_ms: u64,
 }
 
-/// The answer that an earlier request with this key got, or the refusal of another request's key.
+/// Returns the outcome of an earlier request with this key, or a rejection if that was a different request.
 pub(crate) fn known(
     store: &dyn StateRead,
     scope: &[u8; 32],
@@ -49,16 +48,16 @@ pub(crate) fn known(
     Ok(Some(record.outcome))
 }
 
-/// What the request of a step is kept under, where its answer is posted.
+/// Returns the receipt scope of a step that is answered through a webhook.
 pub(crate) fn scope_of_step(step: StepKey) -> [u8; 32] {
     blake3::derive_key("troupe: the request of a step", &step.0)
 }
 
-/// The last request of a step whose answer is posted.
+/// Returns the last request of a step that is answered through a webhook.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn request_of_step(
     store: &dyn StateRead,
     step: StepKey,
@@ -66,7 +65,7 @@ pub fn request_of_step(
     message(store, &scope_of_step(step), [0; 32])
 }
 
-/// The message that is remembered under a scope with this digest.
+/// Returns the message stored under a scope with this digest.
 pub(crate) fn message(
     store: &dyn StateRead,
     scope: &[u8; 32],

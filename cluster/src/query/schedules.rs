@@ -1,6 +1,4 @@
-//! How the schedule of a name stands, in the shard where the name is at home.
-//!
-//! Before it: the door, and the timer of the schedule. After it: the store. Leaves to others: when it comes next (`vm`).
+//! Reads the status of a schedule from the home shard of its name.
 
 use transport::Address;
 
@@ -8,20 +6,20 @@ use crate::keys::{self, QueryError, decode};
 use crate::record::MissedTimes;
 use crate::store::StateRead;
 
-/// Whether an operator has paused it.
+/// Returns whether an operator has paused the schedule.
 ///
 /// # Errors
 ///
-/// The store's.
+/// Fails if the store fails.
 pub fn schedule_is_paused(reader: &dyn StateRead, name: &Address) -> Result<bool, QueryError> {
     Ok(reader.get(&keys::paused_schedule(name))?.is_some())
 }
 
-/// The run that its times have started and that works, the oldest of them; with `overlap: "skip"` they start no other.
+/// Returns the schedule's oldest active run. With `overlap: "skip"`, it prevents further runs.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn scheduled_run(
     reader: &dyn StateRead,
     name: &Address,
@@ -32,11 +30,11 @@ pub fn scheduled_run(
 }
 
 impl MissedTimes {
-    /// The latest times of a schedule that started no run, oldest first.
+    /// Returns the latest scheduled times that started no run, oldest first.
     ///
     /// # Errors
     ///
-    /// The store's, or a corrupt record.
+    /// Fails if the store fails or a record is corrupt.
     pub fn of(reader: &dyn StateRead, name: &Address) -> Result<Vec<MissedTimes>, QueryError> {
         let key = keys::missed_times(name);
         let missed = reader.get(&key)?.map(|bytes| decode(&key, &bytes));

@@ -1,6 +1,4 @@
-//! What waits for services.
-//!
-//! Before it: `/metrics`. After it: the records of the shard's dispatchers.
+//! Reads the number of open service requests, for metrics.
 
 use transport::Address;
 
@@ -9,11 +7,11 @@ use crate::limits::PAGE_ROWS_MAX;
 use crate::record::DispatcherRecord;
 use crate::store::{StateRead, prefix_end};
 
-/// The services for which requests of this shard wait, with how many: those that are asked now among them.
+/// Returns the services that have open requests in this shard, with their numbers, including requests in flight.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn requests_waiting(reader: &dyn StateRead) -> Result<Vec<(Address, u64)>, QueryError> {
     let prefix = [keys::DISPATCHER];
     let page = reader.scan(&prefix, prefix_end(&prefix).as_deref(), PAGE_ROWS_MAX)?;

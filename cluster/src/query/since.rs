@@ -1,7 +1,6 @@
-//! What was in force at a moment of the past: limits of turns, and the programs of names.
+//! Reads which turn limits and programs were in effect in the past, for replays, forks and rollbacks.
 //!
-//! Before it: replays and forks. After it: what `shard::since` keeps. Guarantees: nothing is guessed: what began before
-//! anybody kept it is not known. Leaves to others: taking what is in force now instead.
+//! Nothing is known about the time before the shard started to record them, in semantics version 3.
 
 use transport::clock::MILLIS_MAX;
 use transport::{Address, HybridTime};
@@ -11,11 +10,11 @@ use crate::limits::PAGE_ROWS_MAX;
 use crate::message::ProgramId;
 use crate::store::{StateRead, successor};
 
-/// The limits of turns, each with the time from which on they held, in milliseconds.
+/// Returns the turn limits, each with the time at which it took effect, in milliseconds.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn limits_since(reader: &dyn StateRead) -> Result<Vec<(u64, vm::limits::Limits)>, QueryError> {
     let (from, until) = ([keys::LIMITS_SINCE], [keys::LIMITS_SINCE + 1]);
     let page = reader.scan_back(&from, Some(&until), PAGE_ROWS_MAX)?;
@@ -25,12 +24,12 @@ pub fn limits_since(reader: &dyn StateRead) -> Result<Vec<(u64, vm::limits::Limi
         .collect()
 }
 
-/// The program that served a name before the one that serves it now; nothing where none is kept. What was taken back counts no
-/// more, so that each rollback leads one deploy further back.
+/// Returns the program that served a name before the current one, if known. Deploys that were rolled back are skipped,
+/// so each rollback goes one deploy further back.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn served_before(
     reader: &dyn StateRead,
     name: &Address,
@@ -60,11 +59,11 @@ pub fn served_before(
     Ok(served.pop())
 }
 
-/// The program that served a name then; nothing where that is not kept, nothing within where none did.
+/// Returns the program that served a name at a time: `None` if that is unknown, and `Some(None)` if no program did.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn served_at(
     reader: &dyn StateRead,
     name: &Address,

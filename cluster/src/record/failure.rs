@@ -21,22 +21,22 @@ pub struct StackLine {
     pub column: u32,
 }
 
-/// An error as it is kept: of a script, or of the runtime.
+/// A stored error from a script or the runtime.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Stored", into = "Stored")]
 pub struct Failure {
     /// A stable code.
     pub code: String,
-    /// What happened.
+    /// The error message.
     pub message: String,
-    /// The script's stack, innermost first; empty where no script ran.
+    /// The script's stack, innermost first; empty if no script ran.
     pub stack: Vec<StackLine>,
-    /// What `fail` was given, or what was thrown, as JSON. Kept from semantics version 4 on.
+    /// The value passed to `fail` or thrown, as JSON. Stored since semantics version 4.
     pub value: Option<Box<str>>,
 }
 
 impl Failure {
-    /// A failure outside any script.
+    /// Creates a failure without a script stack.
     pub fn new(code: &str, message: impl Into<String>) -> Failure {
         Failure {
             code: code.to_owned(),

@@ -1,4 +1,4 @@
-//! The stored state of the option `limit`: what a gate counts, and the runs that wait at it.
+//! The stored state of limiters, which implement the `limit` option.
 
 use serde::{Deserialize, Serialize};
 use transport::{Address, ShardId, Stamp};
@@ -10,25 +10,25 @@ use crate::message::Body;
 /// Entries of [`RecentStarts`] that are exact. Beyond them, starts within this fraction of the window share an entry.
 const EXACT_STARTS: usize = 128;
 
-/// How many runs there may be, and how many may begin in a time.
+/// The limits on concurrent runs and on the start rate.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Rule {
     pub(crate) runs: Option<u32>,
-    /// So many in each of these times, in milliseconds.
+    /// The number of starts per window, and the window in milliseconds.
     pub(crate) starts: Option<(u32, u64)>,
-    /// Whether each group of keys is counted by itself.
+    /// Whether each key group is limited separately.
     pub(crate) by_group: bool,
 }
 
-/// What a gate counts, for one group of keys or for all.
+/// The state of a limiter, for one key group or for all keys.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Gate {
     pub(crate) rule: Rule,
-    /// The runs that have begun, where their number is limited, with the shards in which they are.
+    /// The runs that hold a slot, with their shards. Empty without a concurrency limit.
     pub(crate) inside: Vec<(ShardId, [u8; 16])>,
-    /// The number of the next run that waits.
+    /// The queue number of the next waiting run.
     pub(crate) next: u64,
-    /// The time of the oldest start that counts, and how many count.
+    /// The time of the oldest start in the window, followed by the number of starts in it.
     pub(crate) since_ms: u64,
     pub(crate) begun: u32,
     /// The times of these starts. They are stored in a record of their own.
@@ -39,7 +39,7 @@ pub(crate) struct Gate {
     pub(crate) has_stored_starts: bool,
 }
 
-/// A run that waits.
+/// A run queued at a limiter.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Waiting {
     pub(crate) from: Address,
@@ -47,11 +47,11 @@ pub(crate) struct Waiting {
     pub(crate) stamp: Stamp,
 }
 
-/// What a run has asked its gate: the gate, what it said, who it is, and by which call.
+/// A run's request for a slot: the limiter, the encoded rule, the run's address, and its call.
 pub(crate) type Question = (Address, Body, Address, CallId);
 
 impl Rule {
-    /// What the first command of a run says.
+    /// Decodes the rule from a run's slot request.
     pub(crate) fn read(body: &Body) -> Rule {
         let said = body.data().unwrap_or_default();
         let number = |name: &str| match said.property(name) {
@@ -66,7 +66,7 @@ impl Rule {
         }
     }
 
-    /// The group of keys in which a run is counted.
+    /// Returns the key group in which a run is counted.
     pub(crate) fn group(self, run: &Address) -> u64 {
         match self.by_group {
             true => crate::hash::key(run.namespace(), group_of(run.key().unwrap_or_default())),
@@ -74,7 +74,7 @@ impl Rule {
         }
     }
 
-    /// What gives a place back needs to say.
+    /// Returns the body of the message that releases a slot.
     pub(crate) fn place(self) -> Body {
         match self.by_group {
             true => {
@@ -87,7 +87,7 @@ impl Rule {
 }
 
 impl Gate {
-    /// Whether one more run may begin.
+    /// Returns whether another run may start.
     pub(crate) fn has_room(&self) -> bool {
         let begun = self.rule.starts.is_none_or(|(most, _)| self.begun < most);
         let inside = self

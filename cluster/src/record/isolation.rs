@@ -35,25 +35,25 @@ pub struct LaneRecord {
 }
 
 impl LaneRecord {
-    /// The number of queued jobs.
+    /// Returns the number of queued jobs.
     #[must_use]
     pub fn queued(&self) -> u64 {
         self.next - self.first
     }
 }
 
-/// What operators have ordered for all instances of a name.
+/// The operator controls for all instances of a name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ControlRecord {
     /// Whether its jobs wait in its lane.
     pub is_paused: bool,
     /// The last kill or cancel, and whether instances undo their sagas first.
     pub stop: Option<Fence<bool>>,
-    /// The last migration, and the program in which older starts begin.
+    /// The last migration, and the program to which older starts are redirected.
     pub redirect: Option<Fence<ProgramId>>,
 }
 
-/// Applies to the messages and starts that were created up to a hybrid time, wherever they are by now.
+/// A rule for all messages and starts created up to a hybrid time, including those still in transit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fence<T> {
     /// The operation that set it.
@@ -62,7 +62,7 @@ pub struct Fence<T> {
     pub until: HybridTime,
     /// Whether the operation has yet to report its end.
     pub is_open: bool,
-    /// What happens to the work that it covers.
+    /// The effect on the work that it covers.
     pub effect: T,
 }
 
@@ -77,7 +77,7 @@ pub struct Quota {
     pub stored_bytes: Option<u64>,
 }
 
-/// What a shard needs to know about the other shards to enforce a quota.
+/// The usage of the other shards, which a shard needs to enforce a quota.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Allowance {
     /// Running instances in the other shards.
@@ -108,7 +108,7 @@ pub struct QuotaRecord {
 }
 
 impl QuotaRecord {
-    /// Turns in the second of `now_ms`, and in the second before.
+    /// Returns the turns in the second of `now_ms` and in the second before.
     #[must_use]
     pub fn turns_at(&self, now_ms: u64) -> (u64, u64) {
         match (now_ms / 1000).saturating_sub(self.second) {
@@ -124,21 +124,21 @@ impl QuotaRecord {
         self.turns += 1;
     }
 
-    /// Turns that this shard may run per second.
+    /// Returns the number of turns that this shard may run per second.
     #[must_use]
     pub fn turns_max(&self) -> Option<u64> {
         let limit = self.quota.turns_per_second?;
         Some(limit.min(self.allowance.turns_per_second.unwrap_or(limit)))
     }
 
-    /// Whether this shard has used up its turns of the current second.
+    /// Returns whether this shard has used up its turns for the current second.
     #[must_use]
     pub fn is_throttled(&self, now_ms: u64) -> bool {
         let (turns, _) = self.turns_at(now_ms);
         self.turns_max().is_some_and(|max| turns >= max)
     }
 
-    /// The last total of all shards plus what this shard has written since.
+    /// Returns the last total of all shards plus the bytes that this shard has written since.
     #[must_use]
     pub fn stored_bytes(&self) -> u64 {
         let reported = self.allowance.written_bytes;
@@ -146,7 +146,7 @@ impl QuotaRecord {
         self.allowance.stored_bytes.saturating_add(since)
     }
 
-    /// Whether the namespace has reached its storage quota.
+    /// Returns whether the namespace has reached its storage quota.
     #[must_use]
     pub fn is_full(&self) -> bool {
         let limit = self.quota.stored_bytes;

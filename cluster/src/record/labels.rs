@@ -1,19 +1,19 @@
-//! What an instance is found by, beside its record.
+//! The stored labels of an instance.
 
 use serde::{Deserialize, Serialize};
 use vm::Labels;
 
-/// The labels of an instance, as its state had them after its last turn.
+/// The labels of an instance after its last turn.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LabelsRecord {
-    /// Names with values; none after an error.
+    /// Names and values; empty after an error.
     pub labels: Labels,
-    /// Why the script gave none.
+    /// The error that prevented computing the labels.
     pub error: Option<String>,
 }
 
 impl LabelsRecord {
-    /// Whether there is nothing to keep.
+    /// Returns whether there is nothing to store.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.labels.is_empty() && self.error.is_none()

@@ -1,8 +1,5 @@
-//! The counters of a shard, in one small record.
-//!
-//! Before and after it: `Shard::apply`, which reads it at opening and writes it with every entry.
-//! Guarantees: numbers that ids are made of only grow. Leaves to others: everything with a family
-//! of its own.
+//! The identity and counters of a shard, in one record that every entry rewrites. Counters that ids derive from only
+//! increase.
 
 use serde::{Deserialize, Serialize};
 use transport::{ClusterId, HybridTime, Incarnation, ShardId};
@@ -10,48 +7,47 @@ use transport::{ClusterId, HybridTime, Incarnation, ShardId};
 use super::Span;
 use crate::hash::linked;
 
-/// Which shard this is.
+/// The identity of a shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct ShardIdentity {
     /// Its cluster.
     pub cluster: ClusterId,
     /// Its number.
     pub shard: ShardId,
-    /// Which life of it.
+    /// Its incarnation.
     pub incarnation: Incarnation,
-    /// Shards of the cluster.
+    /// The number of shards in the cluster.
     pub shard_count: u32,
 }
 
-/// What has no family of its own.
+/// Shard state that has no key family of its own.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Meta {
-    /// Which shard this is.
     pub identity: ShardIdentity,
     /// Shard time of the last entry, in milliseconds.
     pub time_ms: u64,
-    /// The last hybrid time given out.
+    /// The last hybrid time issued.
     pub hybrid: HybridTime,
-    /// Runs so far; the next has the number after it.
+    /// The number of runs started.
     pub runs: u64,
-    /// Messages that the shard itself made so far.
+    /// The number of messages that the shard itself has generated.
     pub made: u64,
-    /// Slots given out so far, to instances and services.
+    /// The number of slots assigned to instances and services.
     pub slots: u64,
     /// Number of the next job of the run queue.
     pub queue_next: u64,
     /// Dead letters.
     pub dead_letters: Span,
-    /// Records of messages that are no steps, in the order in which they were made.
+    /// The message records outside history, in order of creation.
     pub messages: Span,
-    /// Bytes of all steps of history that are kept, with what points to them, about.
+    /// The approximate bytes of all retained history steps and their index entries.
     pub history_bytes: u64,
-    /// Steps that went before their time, for want of room.
+    /// The number of steps pruned early to free space.
     pub pruned_steps: u64,
     /// The sum of the hashes of all instances.
     pub instances: u128,
-    /// A hash chained over everything that has no record of its own in the state's hash: dead
-    /// letters, door requests, idempotency keys, service items.
+    /// A hash chain over the records that the state hash does not cover otherwise, such as dead letters, gateway
+    /// requests, idempotency keys and service items.
     pub chain: [u8; 16],
 }
 
@@ -79,7 +75,7 @@ impl Meta {
         self.chain = linked(&self.chain, what, bytes);
     }
 
-    /// Exchanges one instance's hash for another in the sum.
+    /// Replaces one instance's hash in the sum.
     pub(crate) fn fold(&mut self, old: Option<u128>, new: Option<u128>) {
         let less = self.instances.wrapping_sub(old.unwrap_or(0));
         self.instances = less.wrapping_add(new.unwrap_or(0));

@@ -9,9 +9,9 @@ pub struct MissedTimes {
     pub first_ms: u64,
     /// The last.
     pub last_ms: u64,
-    /// How many there were. Of one outage at most 10,000 are counted.
+    /// The number of times. At most 10,000 are counted per outage.
     pub count: u64,
-    /// Why.
+    /// The reason.
     pub reason: MissReason,
 }
 
@@ -20,14 +20,14 @@ pub struct MissedTimes {
 pub enum MissReason {
     /// The shard had no leader or no quorum.
     Unavailable,
-    /// An earlier run was still working, and the worker has `overlap: "skip"`.
+    /// An earlier run was still active, and the worker has `overlap: "skip"`.
     Overlap,
     /// The schedule was paused.
     Paused,
 }
 
 impl MissReason {
-    /// `unavailable`, `overlap` or `paused`.
+    /// Returns `unavailable`, `overlap` or `paused`.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {

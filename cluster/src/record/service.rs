@@ -1,54 +1,53 @@
-//! What is stored of services and of the requests to them. The shard's dispatchers write these records.
+//! The stored records of service dispatchers and their requests.
 
 use serde::{Deserialize, Serialize};
 use transport::Address;
 
 use crate::message::Message;
 
-/// One service.
+/// The dispatcher of one service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct DispatcherRecord {
     /// Its bare name.
     pub service: Address,
     /// Its number in this shard.
     pub slot: u64,
-    /// The number that the next place gets.
+    /// The next number in the request index.
     pub next: u64,
-    /// Requests that are neither answered nor given up.
+    /// The number of open requests.
     pub waiting: u64,
-    /// How many may be asked at a time.
+    /// The current limit on concurrent requests.
     pub room: u64,
 }
 
 /// One request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RequestRecord {
-    /// What is asked. Its id names the request.
+    /// The message, whose id identifies the request.
     pub message: Message,
-    /// What it waits for.
     pub place: RequestPlace,
-    /// Its number there.
+    /// Its number in the request index.
     pub number: u64,
-    /// Attempts that came to nothing.
+    /// The number of failed attempts.
     pub attempts: u32,
-    /// When it is given up, in milliseconds of shard time.
+    /// The expiry time, in milliseconds of shard time.
     pub expires_ms: u64,
 }
 
-/// What a request waits for.
+/// The state of a service request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RequestPlace {
-    /// For room, or for what the service says.
+    /// Waiting to be sent, or in flight.
     Ready,
-    /// For the end of a rest after an error, at this time.
+    /// Backing off after an error, until this time.
     Resting(u64),
-    /// For the service, which has taken it, until this time.
+    /// Accepted by the service, which has until this time to reply.
     Taken(u64),
-    /// For another request of its sender.
+    /// Blocked by an earlier request of its sender.
     Held,
 }
 
-/// Why the latest failed attempt of a call failed.
+/// The error of a call's latest failed attempt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttemptError {
     /// When it failed, in milliseconds of shard time.
@@ -57,6 +56,6 @@ pub struct AttemptError {
     pub code: String,
     /// The service's status code, as in HTTP.
     pub status: Option<u16>,
-    /// What happened, with the beginning of the body of the service's error.
+    /// The error message, with the start of the service's error body.
     pub message: String,
 }

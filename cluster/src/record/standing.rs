@@ -1,32 +1,31 @@
-//! What instances do, as people see it, and how many do what.
+//! The status of an instance as users see it, and instance counts by status.
 //!
-//! Before it: records of instances. After it: lists, counts and their keys. Guarantees: the numbers are part of keys,
-//! and the order is part of records. Leaves to others: counting.
+//! The discriminants are part of keys and the variant order is part of records, so neither may change.
 
 use serde::{Deserialize, Serialize};
 
 use super::InstanceStatus;
 
-/// What an instance does, as people see it.
+/// The status of an instance as shown to users.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[repr(u8)]
 pub enum Standing {
-    /// It runs, and waits.
+    /// It is running and waits for input.
     Waiting = 1,
-    /// It was told to hold still.
+    /// It is paused.
     Paused = 2,
-    /// It failed, and goes on after a while.
+    /// It failed and restarts after a backoff.
     BackingOff = 3,
-    /// Its program came to an end.
+    /// Its run completed.
     Completed = 4,
     /// It failed, and no restart applies.
     Failed = 5,
-    /// It was ended from outside or by itself.
+    /// It was killed or cancelled.
     Killed = 6,
 }
 
 impl Standing {
-    /// All, in the order in which they are shown.
+    /// All statuses, in display order.
     pub const ALL: [Standing; 6] = [
         Standing::Waiting,
         Standing::Paused,
@@ -36,7 +35,7 @@ impl Standing {
         Standing::Killed,
     ];
 
-    /// `waiting`, `paused`, `backing-off`, `completed`, `failed` or `killed`.
+    /// Returns `waiting`, `paused`, `backing-off`, `completed`, `failed` or `killed`.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -49,7 +48,7 @@ impl Standing {
         }
     }
 
-    /// What a running instance does, or how its run ended.
+    /// Derives the status from the fields of an instance.
     #[must_use]
     pub const fn new(status: InstanceStatus, is_paused: bool, backs_off: bool) -> Standing {
         match status {
@@ -62,42 +61,43 @@ impl Standing {
         }
     }
 
-    /// Whether a shard lists the instances that do this: few do, and somebody may have to look at them.
+    /// Returns whether the shard indexes instances with this status. Such instances are rare and may need an operator's
+    /// attention.
     #[must_use]
     pub const fn is_listed(self) -> bool {
         !matches!(self, Standing::Waiting | Standing::Completed)
     }
 }
 
-/// How many instances do what.
+/// Instance counts by status.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Census([u64; Standing::ALL.len()]);
 
 impl Census {
-    /// How many do this.
+    /// Returns the count for a status.
     pub fn of(&mut self, standing: Standing) -> &mut u64 {
         &mut self.0[standing as usize - 1]
     }
 
-    /// How many do each thing.
+    /// Returns the count for each status.
     pub fn all(&self) -> impl Iterator<Item = (Standing, u64)> {
         Standing::ALL.into_iter().zip(self.0)
     }
 
-    /// How many have not ended.
+    /// Returns the number of instances that have not ended.
     #[must_use]
     pub fn running(&self) -> u64 {
         let running = [Standing::Waiting, Standing::Paused, Standing::BackingOff];
         running.iter().map(|it| self.0[*it as usize - 1]).sum()
     }
 
-    /// Whether there is no instance.
+    /// Returns whether all counts are zero.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0 == Census::default().0
     }
 
-    /// Adds those of another shard.
+    /// Adds the counts of another shard.
     pub fn add(&mut self, other: &Census) {
         for (sum, more) in self.0.iter_mut().zip(other.0) {
             *sum += more;
@@ -105,14 +105,14 @@ impl Census {
     }
 }
 
-/// Which instances are counted.
+/// The progress of counting a shard's existing instances.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Counted {
-    /// None: the shard follows a version that does not count.
+    /// None are counted, because the semantics version predates counting.
     #[default]
     None,
-    /// Those before this key.
+    /// The instances before this key are counted.
     Before(Vec<u8>),
-    /// All.
+    /// All are counted.
     All,
 }

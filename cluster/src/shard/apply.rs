@@ -1,8 +1,7 @@
-//! Applies one entry: stamps, commands in order, what is left, what changed.
+//! Applies one entry to a shard and writes the changes to the store's open unit.
 //!
-//! Before it: a committed entry. After it: the store's open unit, and actions.
-//! Guarantees: what a command does depends on the commands before it and on the entry's stamp,
-//! never on which commands shared its entry. Leaves to others: closing the unit.
+//! The result of a command depends on the earlier commands and on the entry's stamp, never on how commands were
+//! batched.
 
 use crate::codes;
 use crate::entries::action::{Action, Applied};
@@ -15,13 +14,13 @@ use crate::shard::commands;
 use crate::shard::{Outbox, Records, Shard, ShardError, Workers};
 
 impl Shard {
-    /// Applies one entry. The caller then adds its own keys (below
-    /// [`crate::keys::ADAPTER_PREFIX`]) and commits the unit under the entry's index.
+    /// Applies one entry. The caller then adds its own keys (under [`crate::keys::ADAPTER_PREFIX`]) and commits the
+    /// unit with the entry's index.
     ///
     /// # Errors
     ///
-    /// The store's, or a corrupt record: the group stops. What a command cannot do is refused in
-    /// its outcome.
+    /// Fails if the store fails or a record is corrupt, which stops the group. An invalid command is rejected in its
+    /// outcome instead.
     pub fn apply(&mut self, index: u64, entry: &Entry) -> Result<Applied, ShardError> {
         let records = &mut self.workers.outbox.records;
         debug_assert!(
@@ -102,7 +101,7 @@ impl Shard {
         Ok(outcome)
     }
 
-    /// Writes what the commands changed into the store's open unit.
+    /// Writes the changes of the entry to the store's open unit.
     fn write(&mut self) {
         self.workers.write(self.last_cut);
         if self.agreement.is_stopped() || self.awaits_life() {
@@ -110,7 +109,7 @@ impl Shard {
         }
     }
 
-    /// Takes a verdict, if it is news.
+    /// Records a verdict, unless it is outdated.
     pub(crate) fn agree(&mut self, verdict: &Verdict) {
         if self.agreement.is_news(verdict) {
             self.agreement.take(verdict);
@@ -123,11 +122,12 @@ impl Shard {
         }
     }
 
-    /// Why nothing is taken while the replicas have no majority.
+    /// Returns the rejection for all commands while the replicas have no majority.
     fn stopped(&self) -> Refusal {
         let unit = self.agreement.unit;
         let reason = format!(
-            "shard {} has stopped: its replicas disagree about its state at unit {unit}, and none has a majority; see `cluster status`",
+            "shard {} has stopped: its replicas diverged at unit {unit}, and no state has a majority; see \
+             `cluster status`",
             self.workers.outbox.records.identity.shard
         );
         Refusal::new(codes::DISAGREEMENT, reason)
@@ -135,8 +135,8 @@ impl Shard {
 }
 
 impl Workers {
-    /// Folds the instances into the sum of their hashes, so that the state's hash covers them in
-    /// the middle of an entry as well.
+    /// Writes changed instances and updates the sum of their hashes, so that scans and the state hash are current in
+    /// the middle of an entry.
     pub(crate) fn fold(&mut self) {
         let store = &mut *self.outbox.records.store;
         self.hot
@@ -145,7 +145,7 @@ impl Workers {
 }
 
 impl Records {
-    /// Does from now on what this version of what scripts mean says.
+    /// Raises the semantics version.
     pub(crate) fn follow(&mut self, version: u32) {
         if version > self.semantics {
             self.semantics = version;
@@ -154,7 +154,7 @@ impl Records {
         }
     }
 
-    /// Takes new limits.
+    /// Stores new limits.
     pub(crate) fn configure(&mut self, limits: &crate::limits::ShardLimits) {
         self.limits = limits.clone();
         self.store.put(&[keys::LIMITS], keys::encode_record(limits));

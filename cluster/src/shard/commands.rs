@@ -1,7 +1,6 @@
-//! What each command does to a shard, one file for each.
+//! The command handlers, one file each.
 //!
-//! Before it: `shard::apply`. After it: the shard's parts. Guarantees: each returns one outcome,
-//! and an error only where the shard itself cannot go on. Leaves to others: batching and stamps.
+//! A handler returns one outcome. It returns an error only if the shard itself cannot continue.
 
 pub(crate) mod activate;
 pub(crate) mod agreed;

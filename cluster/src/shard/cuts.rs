@@ -1,10 +1,6 @@
-//! Cuts of a shard: where they are in its log, and the state at one, computed from an earlier state and the
-//! entries since.
+//! Reconstructs a shard's state at a backup cut, from an earlier state and the entries since.
 //!
-//! Before it: the command `Cut`; a restore, which has the earlier state and the entries. After it: the state of
-//! that moment, which a new cluster takes over.
-//! Guarantees: the state is the one that every replica had before the command that made the cut, to the byte.
-//! Leaves to others: how cuts of several shards fit together (`cut`), new lives (`lives`).
+//! The result is byte for byte the state that every replica had before the command that made the cut.
 
 use transport::ClusterId;
 
@@ -15,13 +11,13 @@ use crate::query;
 use crate::shard::{Shard, ShardError};
 use crate::system::{System, SystemError};
 
-/// Why it cannot be said what a shard lacks.
+/// An error from [`Shard::lacks`].
 #[derive(Debug, thiserror::Error)]
 pub enum LackError {
-    /// The shard's state.
+    /// The shard's state cannot be read.
     #[error(transparent)]
     Shard(#[from] ShardError),
-    /// The system group's.
+    /// The system group's state cannot be read.
     #[error(transparent)]
     System(#[from] SystemError),
 }
@@ -38,18 +34,18 @@ impl Shard {
         }
     }
 
-    /// The number of the last cut that the shard has made; 0 before the first.
+    /// Returns the number of the shard's last cut; 0 before the first.
     #[must_use]
     pub fn last_cut(&self) -> u64 {
         self.last_cut
     }
 
-    /// As [`Shard::apply`], of an entry that has led to a backup, but only as far as the cut `number`. True where
-    /// the entry makes it. Nothing of what leaders do follows from it: it is done already, or owed by the state.
+    /// Like [`Shard::apply`], but stops before the cut `number`, and returns whether the entry contains it. Actions are
+    /// discarded: they were already performed, or can be rebuilt from the state.
     ///
     /// # Errors
     ///
-    /// As of [`Shard::apply`].
+    /// See [`Shard::apply`].
     pub fn apply_until_cut(
         &mut self,
         index: u64,
@@ -83,7 +79,7 @@ impl Shard {
         Ok(true)
     }
 
-    /// Makes the state that of another cluster, which goes on from it. Its incarnation has to begin yet.
+    /// Assigns the state to a restored cluster. The shard must still start its new incarnation.
     pub fn adopt(&mut self, cluster: ClusterId) {
         let records = &mut self.workers.outbox.records;
         records.identity.cluster = cluster;
@@ -92,12 +88,12 @@ impl Shard {
         records.store.put(&[keys::META], meta);
     }
 
-    /// The commands that bring the programs and names of `system` to this shard, where they had not come to it: a
-    /// deploy was under way at the cut.
+    /// Returns the commands that bring this shard's programs and names in line with `system`. They differ if a deploy
+    /// was in progress at the cut.
     ///
     /// # Errors
     ///
-    /// The stores', or corrupt records.
+    /// Fails if the store fails or a record is corrupt.
     pub fn lacks(&self, system: &System) -> Result<Vec<Command>, LackError> {
         let (state, store) = (system.state(), self.store());
         let mut lacking = Vec::new();

@@ -1,6 +1,4 @@
-//! What is kept of steps and messages, how long, and how little room it takes.
-//!
-//! Before it: `turns`. After it: `query`, `replay`. Leaves to others: showing it.
+//! Records history steps, messages and output, and removes them when they expire.
 
 pub(super) mod frames;
 pub(super) mod notes;

@@ -1,6 +1,4 @@
-//! Reactive functions: what they read, and who is told.
-//!
-//! Before it: `runs`. After it: readers in this shard and in others.
+//! Subscriptions to reactive functions and to the states of instances.
 
 pub(super) mod sources;
 pub(super) mod subscriptions;

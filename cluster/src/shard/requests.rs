@@ -1,8 +1,7 @@
-//! Requests through a door: known or new, and remembered with their answer.
+//! Deduplicates gateway requests by the gateway's sequence number and the client's idempotency key.
 //!
-//! Before it: the door's commands. After it: the same answer for every repetition.
-//! Guarantees: a request has its effect once, by the door's sequence and by the client's key.
-//! Leaves to others: what a request does.
+//! A request takes effect once, and every repetition gets the stored outcome. That makes the text of a rejection part
+//! of the replicated state; see `wording`.
 
 mod doors;
 pub(crate) mod idempotency;
@@ -20,7 +19,7 @@ pub(crate) use doors::Doors;
 pub(crate) use idempotency::NextExpiry;
 
 impl Shard {
-    /// Runs a request unless it is known. `act` has the request's effect or refuses it.
+    /// Runs a request unless it is a duplicate. `act` performs or rejects it.
     pub(crate) fn request(
         &mut self,
         door: &DoorHeader,
@@ -30,13 +29,14 @@ impl Shard {
         let records = &self.workers.outbox.records;
         let (home, here) = (records.shard_of(target), records.identity.shard);
         if home != here {
-            let what = format!("{target} belongs to shard {home}, this is shard {here}");
+            let what =
+                format!("{target} belongs to shard {home}, but the request reached shard {here}");
             return Ok(Outcome::Refused(Refusal::new(codes::WRONG_SHARD, what)));
         }
         self.own_request(door, Some(target), act)
     }
 
-    /// As [`Shard::request`], for a request that names something of this very shard.
+    /// Like [`Shard::request`], without the check that this shard owns the target.
     pub(crate) fn own_request(
         &mut self,
         door: &DoorHeader,
@@ -127,7 +127,7 @@ impl Shard {
 }
 
 impl Outbox {
-    /// The refusal of a door while too much waits here already.
+    /// Rejects a gateway request while the run queue is too long.
     pub(crate) fn busy(&self) -> Option<Refusal> {
         (self.queue.len() > self.records.limits.queue_soft).then(|| Refusal {
             code: codes::BUSY.to_owned(),
@@ -142,7 +142,7 @@ impl Outbox {
 }
 
 impl Workers {
-    /// The refusal of a door while too much waits for one instance.
+    /// Rejects a gateway request while the instance's mailbox is too long.
     pub(crate) fn mailbox_busy(
         &mut self,
         address: &Address,
@@ -166,13 +166,13 @@ impl Workers {
         )
     }
 
-    /// Whether the instance runs; none where it never was.
+    /// Returns whether the instance is running, or `None` if it does not exist.
     pub(crate) fn is_running(&mut self, address: &Address) -> Result<Option<bool>, ShardError> {
         let status = self.status_of(address)?;
         Ok(status.map(|status| status == InstanceStatus::Running))
     }
 
-    /// Where the instance is in its life; none where it never was.
+    /// Returns the instance's status, or `None` if it does not exist.
     pub(crate) fn status_of(
         &mut self,
         address: &Address,
@@ -187,8 +187,8 @@ impl Workers {
 }
 
 impl Records {
-    /// Turns a watched request away, where the message is that of the request under way: its client hears of
-    /// it. False for every other message.
+    /// Rejects the current gateway request if `message` belongs to it and its sender would receive the rejection.
+    /// Returns whether it did.
     pub(crate) fn refuse_watched(&mut self, message: MessageId, cause: &Failure) -> bool {
         let watched = self.watched.as_mut();
         let is_it = |watched: &&mut Watched| watched.is_told && watched.message == message;
@@ -199,21 +199,21 @@ impl Records {
         true
     }
 
-    /// Says whether the sender of a watched request hears of it.
+    /// Sets whether the sender of the current request would receive a rejection.
     pub(crate) fn tell_watched(&mut self, is_told: bool) {
         if let Some(watched) = &mut self.watched {
             watched.is_told = is_told;
         }
     }
 
-    /// Names the instance that a watched request was given to.
+    /// Records the instance that the current request reached.
     pub(crate) fn watch_at(&mut self, instance: &Address) {
         if let Some(watched) = &mut self.watched {
             watched.instance = Some(instance.clone());
         }
     }
 
-    /// Says that a watched request went on to another shard.
+    /// Records that the current request was forwarded to another shard.
     pub(crate) fn watch_forwarded(&mut self) {
         if let Some(watched) = &mut self.watched {
             watched.progress = Progress::Forwarded;

@@ -1,6 +1,4 @@
-//! How runs of an instance begin, follow each other, take new programs, and end.
-//!
-//! Before it: `turns`. After it: `reactive`, commands.
+//! The lifecycle of runs: starts, replies, failures, restarts, migrations and ends.
 
 pub(super) mod answers;
 pub(super) mod ends;

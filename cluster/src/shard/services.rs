@@ -1,6 +1,4 @@
-//! Requests to services outside: kept until they are answered, by the leader of the shard.
-//!
-//! Before it: `turns`. After it: the leader's driver.
+//! Stores requests to services until they are answered. The shard's leader sends them.
 
 pub(super) mod dispatch;
 pub(super) mod queues;

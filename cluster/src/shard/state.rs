@@ -1,6 +1,4 @@
-//! What a shard keeps beside its records, in memory: instances in use, timers, what is to be done next, channels.
-//!
-//! Before it: the store. After it: everything else of a shard. Leaves to others: what any of it means.
+//! The in-memory state of a shard: cached instances, timers, queues and channels.
 
 pub(super) mod census;
 pub(super) mod channels;

@@ -1,6 +1,4 @@
-//! A message, a timer or a job reaches an instance, and what its turn did is carried out.
-//!
-//! Before it: commands. After it: `history`, `runs`. Leaves to others: beginnings and ends of runs.
+//! Delivers messages, timers and jobs to instances, and performs the effects of their turns.
 
 pub(super) mod admission;
 pub(super) mod deliver;

@@ -1,8 +1,6 @@
-//! What every adapter of the state store port has to do, as tests that take the adapter.
+//! The conformance suite that every state store adapter must pass, through `store_conformance!`.
 //!
-//! Before it: an adapter's tests, which hand in a [`Subject`] through `store_conformance!`. After
-//! it: nothing. Guarantees: a failure names the seed where chance was involved. Leaves to others:
-//! crashes of a whole process, which an adapter on disk tests by itself.
+//! A failure of a randomized case reports its seed. Adapters on disk test crashes of a whole process themselves.
 #![expect(
     clippy::unwrap_used,
     reason = "a suite of tests, compiled for tests only"
@@ -27,16 +25,16 @@ pub use units::*;
 
 /// An adapter under test: the stores of one node that can crash.
 pub trait Subject {
-    /// The node's stores, after a crash those of its next start.
+    /// Returns the node's stores; after a crash, those of the restarted node.
     fn stores(&self) -> &dyn StoreProvider;
 
-    /// Crashes the node while `open` are open, and starts it again. Where the adapter can choose
-    /// what survives, `seed` decides.
+    /// Crashes the node while the stores in `open` are open, and restarts it. If the adapter can choose which units
+    /// survive, `seed` decides.
     fn crash(&mut self, open: Vec<Box<dyn StateStore>>, seed: u64);
 }
 
-/// Writes one test per case for an adapter; takes a function that makes a fresh [`Subject`], and
-/// one that gives the seed of the cases with chance in them.
+/// Generates one test per case for an adapter, from a function that creates a [`Subject`] and one that returns the seed
+/// for randomized cases.
 #[macro_export]
 macro_rules! store_conformance {
     ($make:expr, $seed:expr) => {
@@ -88,7 +86,7 @@ fn put(store: &mut dyn StateStore, key: &str, value: &str) {
     store.put(key.as_bytes(), bytes(value));
 }
 
-/// Everything that a reader sees, also checked backwards.
+/// Returns all pairs, and checks that a backward scan agrees.
 fn content(read: &(impl StateRead + ?Sized)) -> Vec<Pair> {
     let pairs = read.scan(b"", None, usize::MAX).unwrap();
     let mut back = read.scan_back(b"", None, usize::MAX).unwrap();
@@ -105,12 +103,12 @@ fn source(pairs: &[Pair]) -> impl Iterator<Item = Result<Pair, StoreError>> {
 pub struct Random(u64);
 
 impl Random {
-    /// A generator that always gives the same numbers for `seed`.
+    /// Creates a deterministic generator from `seed`.
     pub fn new(seed: u64) -> Self {
         Self(seed)
     }
 
-    /// The next number below `bound`.
+    /// Returns the next number below `bound`.
     pub fn below(&mut self, bound: u64) -> u64 {
         super::memory::next_random(&mut self.0) % bound
     }

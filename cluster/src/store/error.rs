@@ -1,51 +1,49 @@
-//! What can go wrong with a state store.
-//!
-//! Before it: the adapters, which fill it in. After it: apply, which stops the group, and the door,
-//! which answers with the code. Leaves to others: retrying, which is never right after `Poisoned`.
+//! The errors of a state store.
 
 use std::sync::Arc;
 
 use super::GroupId;
 
-/// An error of the state store. Cheap to clone, because a failed store gives the same one to all.
+/// An error of the state store. It is cheap to clone, because a failed store returns the same error to every caller.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
     /// Reading or writing failed.
     #[error("state store could not {what}: {reason}")]
     Io {
-        /// What was tried, in words that complete "could not".
+        /// The operation, phrased to follow "could not".
         what: &'static str,
-        /// The reason that the system or the engine gave.
+        /// The error from the operating system or the storage engine.
         reason: Arc<str>,
     },
-    /// A write failed earlier, so nothing further is accepted: what is on disk is a prefix of the
-    /// units, and the log has the rest. Reads go on.
+    /// An earlier write failed, so the store accepts no more and retrying is useless. The disk has a prefix of the
+    /// units, and the log has the rest. Reads still work.
     #[error(
-        "state store stopped after a failed write ({reason}); free or repair the disk and restart the node, the log replays the rest"
+        "state store stopped after a failed write ({reason}); free or repair the disk and restart the node, which \
+         recovers from its log"
     )]
     Poisoned {
         /// The first failure.
         reason: Arc<str>,
     },
-    /// Stored bytes do not mean what they should.
+    /// The stored data of a group is invalid.
     #[error(
         "state of group {group} is corrupt: {reason}; the node rebuilds it if another node has an intact replica"
     )]
     Corrupt {
         /// The group.
         group: GroupId,
-        /// What was found.
+        /// A description of the damage.
         reason: Arc<str>,
     },
     /// The files that all groups share are damaged, so no group can be opened.
-    #[error("E-store-corrupt: the state folder is damaged: {reason}")]
+    #[error("E-store-corrupt: the state directory is damaged: {reason}")]
     Unreadable {
-        /// What was found.
+        /// A description of the damage.
         reason: Arc<str>,
     },
-    /// The group is open already.
+    /// The group is already open.
     #[error(
-        "state of group {group} is open already; close the first handle before opening it again"
+        "state of group {group} is already open; close the first handle before opening it again"
     )]
     InUse {
         /// The group.
@@ -57,10 +55,10 @@ pub enum StoreError {
         /// The group.
         group: GroupId,
     },
-    /// A commit does not move forward.
+    /// The index of a commit did not increase.
     #[error("unit {index} cannot follow unit {committed}: log indexes must grow")]
     IndexBack {
-        /// The index of the refused unit.
+        /// The index of the rejected unit.
         index: u64,
         /// The index of the last unit.
         committed: u64,
@@ -86,7 +84,7 @@ pub enum StoreError {
     /// The source of a snapshot failed.
     #[error("snapshot could not be read: {reason}; it was not installed")]
     Source {
-        /// What the source said.
+        /// The source's error.
         reason: Arc<str>,
     },
 }

@@ -1,16 +1,13 @@
-//! Keys and values of a state store: their limits, and the ends of ranges.
-//!
-//! Before it: callers that build ranges. After it: the adapters, which check every pair with it.
-//! Guarantees: both adapters refuse the same pairs. Leaves to others: what a key means.
+//! Size limits of keys and values, which all adapters share, and helpers for key ranges.
 
 use super::StoreError;
 pub use crate::limits::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 
-/// Whether a pair is within the limits; a deletion has no value.
+/// Checks that a pair is within the limits. A deletion has no value.
 ///
 /// # Errors
 ///
-/// `Limit`, which names the side that is outside.
+/// `Limit`, which names the key or the value.
 pub fn check_pair(key: &[u8], value: Option<&[u8]>) -> Result<(), StoreError> {
     if key.is_empty() || key.len() > KEY_BYTES_MAX {
         return Err(StoreError::Limit {
@@ -31,7 +28,7 @@ pub fn check_pair(key: &[u8], value: Option<&[u8]>) -> Result<(), StoreError> {
     }
 }
 
-/// The smallest key above `key`: where a scan goes on after it.
+/// Returns the smallest key above `key`, at which a scan continues.
 pub fn successor(key: &[u8]) -> Vec<u8> {
     let mut next = Vec::with_capacity(key.len() + 1);
     next.extend_from_slice(key);
@@ -39,8 +36,7 @@ pub fn successor(key: &[u8]) -> Vec<u8> {
     next
 }
 
-/// The smallest key above all that start with `prefix`: the `until` of a scan over a prefix.
-/// `None` where no key is above them.
+/// Returns the smallest key above all keys with this prefix, or `None` if there is none.
 pub fn prefix_end(prefix: &[u8]) -> Option<Vec<u8>> {
     let last = prefix.iter().rposition(|byte| *byte != u8::MAX)?;
     let mut end = prefix[..=last].to_vec();

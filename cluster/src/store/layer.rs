@@ -1,9 +1,7 @@
-//! Changes by key, in the order of keys: what a unit collects and what lies over a store's content.
+//! An ordered set of changes that lies over a store's content.
 //!
-//! Before it: puts and deletes. After it: reads through it (`merge`), and whoever makes it durable.
-//! Guarantees: the order is that of the keys' bytes; most keys take no memory of their own and are
-//! compared as a few numbers; what comes and goes within a layer leaves nothing in it.
-//! Leaves to others: limits of keys and values, locks.
+//! Most keys need no allocation and are compared as a few integers. A key that is created and deleted within one layer
+//! leaves no trace in it.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -13,24 +11,23 @@ use bytes::Bytes;
 
 use super::merge::Range;
 
-/// Numbers at the front of a key.
+/// The number of 64-bit words that hold the start of a key.
 const WORDS: usize = 4;
 
-/// Bytes in them.
+/// The number of bytes in those words.
 const FRONT: usize = 8 * WORDS;
 
-/// A key. Its first bytes stand in numbers, with zeros where the key is shorter, so that the order of the
-/// numbers is that of the bytes.
+/// A key. Its first bytes are stored as zero-padded big-endian words, whose order equals the order of the bytes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Key {
-    // The order of the fields is the order of keys.
+    // The derived ordering depends on the order of these fields.
     front: [u64; WORDS],
     rest: Option<Box<[u8]>>,
     length: u16,
 }
 
 impl Key {
-    /// The key of these bytes, at most [`super::KEY_BYTES_MAX`].
+    /// Creates a key from at most [`super::KEY_BYTES_MAX`] bytes.
     #[must_use]
     pub fn new(bytes: &[u8]) -> Key {
         let mut padded = [0; FRONT];
@@ -47,13 +44,13 @@ impl Key {
         }
     }
 
-    /// How many bytes it has.
+    /// Returns the length in bytes.
     #[must_use]
     pub fn length(&self) -> usize {
         usize::from(self.length)
     }
 
-    /// Puts its bytes into `bytes`, instead of what was there.
+    /// Replaces the content of `bytes` with the key.
     pub fn write(&self, bytes: &mut Vec<u8>) {
         bytes.clear();
         for word in self.front {
@@ -63,7 +60,7 @@ impl Key {
         bytes.extend_from_slice(self.rest.as_deref().unwrap_or_default());
     }
 
-    /// Its bytes.
+    /// Returns the key's bytes.
     #[must_use]
     pub fn bytes(&self) -> Bytes {
         let mut bytes = Vec::with_capacity(self.length().max(FRONT));
@@ -72,47 +69,46 @@ impl Key {
     }
 }
 
-/// Changes by key, the newest of each; `None` deletes.
+/// The newest change to each key; `None` is a deletion.
 #[derive(Debug, Default)]
 pub struct Layer {
     changes: BTreeMap<Key, Change>,
     bytes: u64,
 }
 
-/// What becomes of a key.
 #[derive(Debug)]
 struct Change {
     value: Option<Bytes>,
-    /// Whether nothing below the layer has the key: then nothing need say that it is gone.
+    /// Whether the key is absent below this layer, so that deleting it needs no tombstone.
     is_new: bool,
 }
 
 impl Layer {
-    /// No changes.
+    /// Creates an empty layer.
     #[must_use]
     pub fn new() -> Layer {
         Layer::default()
     }
 
-    /// Whether there are none.
+    /// Returns whether there are no changes.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.changes.is_empty()
     }
 
-    /// How many keys are changed.
+    /// Returns the number of changed keys.
     #[must_use]
     pub fn len(&self) -> usize {
         self.changes.len()
     }
 
-    /// Bytes of their keys and values.
+    /// Returns the size of the changed keys and values.
     #[must_use]
     pub const fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    /// What becomes of a key; `None` where the layer says nothing.
+    /// Returns the change to a key, or `None` if the layer has none.
     #[must_use]
     pub fn get(&self, key: &[u8]) -> Option<&Option<Bytes>> {
         if self.is_empty() {
@@ -121,7 +117,7 @@ impl Layer {
         self.changes.get(&Key::new(key)).map(|change| &change.value)
     }
 
-    /// Gives a key a value. `is_new` says that nothing below the layer has the key.
+    /// Sets a key. `is_new` means that the key is absent below this layer.
     pub fn put(&mut self, key: Key, value: Bytes, is_new: bool) {
         self.bytes += (key.length() + value.len()) as u64;
         let value = Some(value);
@@ -158,7 +154,7 @@ impl Layer {
         }
     }
 
-    /// Lays the changes of a layer over these.
+    /// Applies the changes of a newer layer to this one.
     pub fn lay_over(&mut self, newer: Layer) {
         if self.is_empty() {
             *self = newer;
@@ -172,14 +168,14 @@ impl Layer {
         }
     }
 
-    /// All changes, ascending.
+    /// Returns all changes, ascending.
     pub fn iter(&self) -> impl Iterator<Item = (&Key, &Option<Bytes>)> {
         self.changes
             .iter()
             .map(|(key, change)| (key, &change.value))
     }
 
-    /// The changes in a range and its direction.
+    /// Returns the changes in a range, in its direction.
     pub(crate) fn range(
         &self,
         range: &Range<'_>,
@@ -209,7 +205,7 @@ fn pair_bytes(key: usize, value: &Option<Bytes>) -> u64 {
 mod tests {
     use super::*;
 
-    /// Keys around the border between numbers and the rest, of zeros and others.
+    /// Returns keys around the word boundaries, with and without zero bytes.
     fn keys() -> Vec<Vec<u8>> {
         let mut keys = vec![Vec::new()];
         for length in [1, 7, 8, 9, 31, 32, 33, 40] {
@@ -284,7 +280,7 @@ mod tests {
         layer.put(key(), value("1"), false);
         layer.delete(key());
         assert_eq!(changes(&layer), gone);
-        // It is new, but the layer below still has what was deleted before.
+        // The key is new, but the layer below still has the value that was deleted earlier.
         layer.put(key(), value("1"), true);
         layer.delete(key());
         layer.delete(key());
@@ -306,7 +302,7 @@ mod tests {
                 }
             }
         };
-        // A key is new only where it is not there.
+        // A key is new only if it does not exist.
         for first in [&[][..], &[1], &[1, 2], &[1, 0], &[2, 0], &[0], &[2]] {
             for second in [&[][..], &[0], &[2], &[0, 1], &[0, 1, 0], &[2, 0, 1, 0]] {
                 let mut one = Layer::new();

@@ -1,9 +1,6 @@
-//! The state store in memory: the model of the port, with units that a crash loses.
+//! An in-memory state store for tests and simulations.
 //!
-//! Before it: tests and simulations, which hold the provider and decide when to flush and crash.
-//! After it: nothing; there are no threads, no clock and no files, so that a seed decides all.
-//! Guarantees: what the port says, and that [`MemoryStores::crash`] keeps a prefix of the units of
-//! each group, chosen by the seed. Leaves to others: durability; it all goes with the process.
+//! It uses no threads, clock or files. [`MemoryStores::crash`] keeps a prefix of each group's units, chosen by a seed.
 
 mod group;
 
@@ -19,12 +16,12 @@ use super::{
 };
 use group::{Committed, Group};
 
-/// When units become durable without being asked.
+/// The policy for automatic flushes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FlushMode {
     /// Only on demand.
     OnDemand,
-    /// After every so many units of a group (at least 1).
+    /// After this many units of a group (at least 1).
     EveryUnits(usize),
 }
 
@@ -36,7 +33,7 @@ pub struct MemoryStores {
 }
 
 impl MemoryStores {
-    /// An empty node.
+    /// Creates a node without data.
     pub fn new(mode: FlushMode) -> Self {
         Self {
             mode,
@@ -44,8 +41,8 @@ impl MemoryStores {
         }
     }
 
-    /// Crashes the node: of each group a prefix of the units that were not flushed survives, how
-    /// many `seed` says. Handles from before answer `Closed`; open the groups again.
+    /// Crashes the node. In each group, a prefix of the unflushed units survives, chosen by `seed`. Existing handles
+    /// return `Closed`, so the groups must be opened again.
     pub fn crash(&self, seed: u64) {
         let mut state = seed;
         for group in lock(&self.groups).values() {
@@ -57,8 +54,8 @@ impl MemoryStores {
         }
     }
 
-    /// Crashes the node as a store does that loses its order: where a group has two units or more
-    /// that were not flushed, the first of them is lost and the others survive.
+    /// Crashes the node like a faulty store: in a group with several unflushed units, the first is lost and the others
+    /// survive.
     #[cfg(feature = "mutants")]
     pub fn crash_out_of_order(&self, seed: u64) {
         for group in lock(&self.groups).values() {
@@ -72,7 +69,7 @@ impl MemoryStores {
         self.crash(seed);
     }
 
-    /// Makes the units of a group up to `index` durable, as a disk that is behind would.
+    /// Makes the units of a group durable up to `index`, like a lagging disk.
     pub fn flush_up_to(&self, group: GroupId, index: u64) {
         let group = self.group(group);
         let mut group = lock(&group);
@@ -84,7 +81,7 @@ impl MemoryStores {
         group.flush_units(units);
     }
 
-    /// Makes every later write of all groups that are known now fail, as a full disk does.
+    /// Makes all later writes to the existing groups fail, like a full disk.
     pub fn poison(&self, reason: &str) {
         for group in lock(&self.groups).values() {
             lock(group).poisoned = Some(reason.into());
@@ -157,7 +154,7 @@ impl StoreProvider for MemoryStores {
     }
 }
 
-/// One opening of a group; fenced when the group is closed behind its back.
+/// A handle to an open group, which is fenced when the group is closed.
 #[derive(Clone, Debug)]
 struct Handle {
     group: GroupId,
@@ -166,7 +163,7 @@ struct Handle {
 }
 
 impl Handle {
-    /// The group, if this opening still counts.
+    /// Locks the group, unless this handle is fenced.
     fn enter(&self) -> Result<MutexGuard<'_, Group>, StoreError> {
         let inner = lock(&self.shared);
         if inner.incarnation != self.incarnation {
@@ -175,7 +172,7 @@ impl Handle {
         Ok(inner)
     }
 
-    /// The group for a change.
+    /// Locks the group for writing.
     fn change(&self) -> Result<MutexGuard<'_, Group>, StoreError> {
         if self.group.is_aside() {
             return Err(StoreError::Closed { group: self.group });
@@ -236,7 +233,7 @@ impl StateStore for MemoryStore {
     fn put_new(&mut self, key: &[u8], value: Bytes) {
         debug_assert!(
             !matches!(self.get(key), Ok(Some(_))),
-            "a key that is new is not there: {key:02x?}"
+            "`put_new` of an existing key: {key:02x?}"
         );
         self.unit.put(key, value, true);
     }
@@ -277,7 +274,7 @@ impl StateStore for MemoryStore {
     }
 
     fn request_flush(&mut self) {
-        // A failure is kept and comes back from the next commit, as the port says.
+        // The failure persists, and the next commit returns it.
         let _ = self.flush();
     }
 
@@ -333,7 +330,7 @@ impl Drop for MemoryStore {
     }
 }
 
-/// Reads of one group beside its applying thread.
+/// A reader of one group's committed units.
 struct MemoryReader {
     handle: Handle,
 }
@@ -439,12 +436,13 @@ fn scan_map(
     over(changes(layers, range), base, range)
 }
 
-/// A lock whose data stays sound when its holder panics: every change under it is a few assignments.
+/// Locks a mutex, ignoring poisoning: every change under it is a few assignments, so a panic leaves the data
+/// consistent.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The next number of splitmix64, the generator that seeds others.
+/// Returns the next number of splitmix64.
 pub(super) fn next_random(state: &mut u64) -> u64 {
     *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let mut mixed = *state;

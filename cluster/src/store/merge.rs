@@ -1,8 +1,7 @@
-//! Reading through layers of changes: newer ones over older ones over a base.
+//! Merges layers of changes with a base during a scan.
 //!
-//! Before it: an adapter's scan, which holds its layers still. After it: nothing; it is a function.
-//! Guarantees: equal to applying the layers to the base, oldest first, and then scanning. Collects
-//! only as many changes as the limit needs. Leaves to others: locks, and where the base comes from.
+//! The result equals applying the layers to the base, oldest first, and then scanning. Only as many changes are
+//! collected as the limit needs.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -11,21 +10,21 @@ use bytes::Bytes;
 
 use super::{Key, Layer, Pair};
 
-/// What a scan asks for.
+/// The parameters of a scan.
 #[derive(Clone, Copy, Debug)]
 pub struct Range<'a> {
     /// The first key of the range.
     pub from: &'a [u8],
     /// The first key above the range.
     pub until: Option<&'a [u8]>,
-    /// Whether to go from the end of the range to its beginning.
+    /// Whether to scan backwards.
     pub back: bool,
-    /// How many pairs at most.
+    /// The maximum number of pairs.
     pub limit: usize,
 }
 
 impl<'a> Range<'a> {
-    /// A scan from the beginning.
+    /// Creates an ascending scan.
     pub fn forward(from: &'a [u8], until: Option<&'a [u8]>, limit: usize) -> Self {
         Self {
             from,
@@ -35,7 +34,7 @@ impl<'a> Range<'a> {
         }
     }
 
-    /// A scan from the end.
+    /// Creates a descending scan.
     pub fn backward(from: &'a [u8], until: Option<&'a [u8]>, limit: usize) -> Self {
         Self {
             from,
@@ -45,18 +44,18 @@ impl<'a> Range<'a> {
         }
     }
 
-    /// Whether nothing can be in the result. Only other ranges have [`Range::bounds`].
+    /// Returns whether the result is necessarily empty. [`Range::bounds`] is valid only otherwise.
     pub fn is_empty(&self) -> bool {
         self.limit == 0 || self.until.is_some_and(|until| until <= self.from)
     }
 
-    /// The bounds for ordered maps.
+    /// Returns the bounds for an ordered map.
     pub fn bounds(&self) -> (Bound<&'a [u8]>, Bound<&'a [u8]>) {
         let until = self.until.map_or(Bound::Unbounded, Bound::Excluded);
         (Bound::Included(self.from), until)
     }
 
-    /// Whether `left` comes before `right` in the direction of the scan.
+    /// Returns whether `left` comes before `right` in the direction of the scan.
     fn precedes<K: Ord + ?Sized>(&self, left: &K, right: &K) -> bool {
         if self.back {
             left > right
@@ -65,7 +64,7 @@ impl<'a> Range<'a> {
         }
     }
 
-    /// Entries of a map in this range and direction.
+    /// Returns the entries of a map in this range and direction.
     pub fn of<'m, V>(
         &self,
         map: &'m BTreeMap<Bytes, V>,
@@ -82,8 +81,8 @@ impl<'a> Range<'a> {
     }
 }
 
-/// The changes of `layers` (newest first) in the range and its direction, the newest per key, up
-/// to `limit` puts and whatever deletions stand between them: enough for [`over`].
+/// Returns the newest change per key from `layers` (newest first), in the range's order. Stops after `limit` puts,
+/// which is enough for [`over`].
 pub fn changes(layers: &[&Layer], range: &Range<'_>) -> Vec<(Bytes, Option<Bytes>)> {
     let mut found = Vec::new();
     let mut cursors: Vec<_> = layers
@@ -115,11 +114,11 @@ pub fn changes(layers: &[&Layer], range: &Range<'_>) -> Vec<(Bytes, Option<Bytes
     found
 }
 
-/// The first `limit` pairs of `base` with `changes` over it. Both come in the range's direction.
+/// Returns the first `limit` pairs of `base` with `changes` applied. Both must be in the range's order.
 ///
 /// # Errors
 ///
-/// The first error of `base` that is needed for the result.
+/// The first error of `base` that affects the result.
 pub fn over<E>(
     changes: Vec<(Bytes, Option<Bytes>)>,
     base: impl Iterator<Item = Result<Pair, E>>,

@@ -1,8 +1,6 @@
-//! The open unit of a store: changes that no log index names yet.
+//! The open unit of a store: changes that are not committed yet.
 //!
-//! Before it: puts and deletes of apply. After it: the adapter's commit, which takes the changes.
-//! Guarantees: a pair outside the limits is kept out and reported until the unit is forgotten.
-//! Leaves to others: making the changes visible.
+//! An oversized pair is left out, and fails every commit until the unit is cleared.
 
 use bytes::Bytes;
 
@@ -16,7 +14,7 @@ pub struct Unit {
 }
 
 impl Unit {
-    /// Sets a key; `is_new` says that the store does not have it.
+    /// Sets a key. `is_new` means that the store does not have it.
     pub fn put(&mut self, key: &[u8], value: Bytes, is_new: bool) {
         match check_pair(key, Some(&value)) {
             Ok(()) => self.changes.put(Key::new(key), value, is_new),
@@ -32,16 +30,16 @@ impl Unit {
         }
     }
 
-    /// The changes so far, to read through.
+    /// Returns the changes so far.
     pub fn changes(&self) -> &Layer {
         &self.changes
     }
 
-    /// Checks that the unit may follow `committed` as `index`.
+    /// Checks that the unit can be committed as `index` after `committed`.
     ///
     /// # Errors
     ///
-    /// `IndexBack` or the `Limit` of the last pair that was refused.
+    /// `IndexBack`, or the `Limit` of the last rejected pair.
     pub fn check(&self, index: u64, committed: u64) -> Result<(), StoreError> {
         if index <= committed {
             return Err(StoreError::IndexBack { index, committed });
@@ -49,12 +47,12 @@ impl Unit {
         self.refused.clone().map_or(Ok(()), Err)
     }
 
-    /// Takes the changes and begins the next unit.
+    /// Takes the changes and starts the next unit.
     pub fn take(&mut self) -> Layer {
         std::mem::take(&mut self.changes)
     }
 
-    /// Forgets everything.
+    /// Discards the changes and any error.
     pub fn clear(&mut self) {
         *self = Self::default();
     }

@@ -1,8 +1,6 @@
-//! Members, cluster id and settings.
+//! Handles the commands for cluster creation, members and settings.
 //!
-//! Before it: bootstrap and joining nodes. After it: placement, and every node's list of peers.
-//! Guarantees: a cluster is made once; a member that the shard map names is never removed.
-//! Leaves to others: membership of raft groups (the controller changes it to match).
+//! A cluster is created once. A member that holds replicas is never removed.
 
 use transport::{Incarnation, NodeId};
 
@@ -31,7 +29,7 @@ pub(super) fn initialise(
     if first.shard_count == 0 || first.shard_count > SHARDS_MAX || first.members.is_empty() {
         return Err(Refusal::new(
             "E-cluster-shape",
-            format!("a cluster has 1 to {SHARDS_MAX} shards and at least one member"),
+            format!("a cluster needs 1 to {SHARDS_MAX} shards and at least one member"),
         ));
     }
     check_settings(&first.settings)?;
@@ -78,7 +76,7 @@ pub(super) fn join(
         return Err(Refusal::new(
             codes::SEMANTICS,
             format!(
-                "scripts mean what version {} says in this cluster, and the program of node {} ({}) runs version {}",
+                "the cluster uses semantics version {}, but node {} ({}) supports version {}",
                 state.semantics, member.name, member.id, member.semantics
             ),
         ));
@@ -87,7 +85,7 @@ pub(super) fn join(
     Ok(())
 }
 
-/// Raises the version of what scripts mean. It never goes back: what was computed by a newer one stays.
+/// Raises the semantics version. It never decreases, because results computed under a newer version persist.
 pub(super) fn raise_semantics(state: &mut SystemState, to: u32) -> Result<(), Refusal> {
     require_cluster(state)?;
     if to == state.semantics {
@@ -96,7 +94,7 @@ pub(super) fn raise_semantics(state: &mut SystemState, to: u32) -> Result<(), Re
     let refused = |message: String| Err(Refusal::new(codes::SEMANTICS, message));
     if to < state.semantics {
         return refused(format!(
-            "version {} of what scripts mean is in force, and does not go back to {to}",
+            "semantics version {} is active and cannot be lowered to {to}",
             state.semantics
         ));
     }
@@ -105,11 +103,11 @@ pub(super) fn raise_semantics(state: &mut SystemState, to: u32) -> Result<(), Re
         .members
         .values()
         .filter(lacks)
-        .map(|member| format!("{} runs {}", member.name, member.semantics))
+        .map(|member| format!("{} supports {}", member.name, member.semantics))
         .collect();
     if !lacking.is_empty() {
         return refused(format!(
-            "version {to} of what scripts mean is not supported by every member: {}",
+            "semantics version {to} is not supported by every member: {}",
             lacking.join(", ")
         ));
     }
@@ -160,7 +158,7 @@ fn check_settings(settings: &SystemSettings) -> Result<(), Refusal> {
     if settings.replicas == 0 || settings.replicas > 7 {
         return Err(Refusal::new(
             "E-setting",
-            format!("`replicas` is {}, it must be 1 to 7", settings.replicas),
+            format!("`replicas` is {}; expected 1 to 7", settings.replicas),
         ));
     }
     Ok(())
@@ -171,16 +169,18 @@ pub(super) fn require_cluster(state: &SystemState) -> Result<(), Refusal> {
         Some(_) => Ok(()),
         None => Err(Refusal::new(
             "E-cluster-missing",
-            "the cluster was not initialised yet",
+            "the cluster is not initialised yet",
         )),
     }
 }
 
 fn known(state: &SystemState, node: NodeId) -> Result<&Member, Refusal> {
-    state
-        .members
-        .get(&node)
-        .ok_or_else(|| Refusal::new(codes::MEMBER_UNKNOWN, format!("node {node} is no member")))
+    state.members.get(&node).ok_or_else(|| {
+        Refusal::new(
+            codes::MEMBER_UNKNOWN,
+            format!("node {node} is not a member"),
+        )
+    })
 }
 
 pub(super) fn put_member(state: &mut SystemState, store: &mut dyn StateStore, member: Member) {

@@ -1,8 +1,5 @@
-//! Programs by content hash, and the names that they serve.
-//!
-//! Before it: a deploy. After it: `Install` in every shard, then `Activate` in every shard.
-//! Guarantees: a name is only given to a program that is held and exports it.
-//! Leaves to others: compiling, and bringing programs and names to the shards.
+//! Stores programs by content hash and assigns names to them. A name can be assigned only to an installed program that
+//! exports it.
 
 use bytes::Bytes;
 

@@ -1,9 +1,7 @@
-//! Numbers of replicas: how often a node was given a shard again.
+//! Numbers the replicas that a node has had of each shard.
 //!
-//! Before it: moves (`shards`), members that are removed. After it: the ids of replicas in the shards' groups.
-//! Guarantees: a node that is given a shard again has another number than before, so that nothing that is said of its
-//! earlier replica, in a log or by a late message, is taken for the new one.
-//! Leaves to others: making ids of them.
+//! A node that gets a shard again gets a new number, so that log entries and late messages about its earlier replica
+//! are not mistaken for the new one.
 
 use transport::{NodeId, ShardId};
 
@@ -11,8 +9,8 @@ use super::state::SystemState;
 use crate::keys;
 use crate::store::StateStore;
 
-/// A node is given a shard that it does not hold. After 65,535 times its number stays, and nothing tells its replicas apart
-/// any more. Before the second version of what scripts mean some member may not understand numbers.
+/// Increments the number when a node gets a new replica. The number saturates at 65,535, after which replicas are
+/// indistinguishable. Before semantics version 2, some members may not support numbers.
 pub(super) fn count(
     state: &mut SystemState,
     store: &mut dyn StateStore,
@@ -28,7 +26,7 @@ pub(super) fn count(
     save(state, store, shard);
 }
 
-/// A node holds a replica of this number. A lower one than is known was told late.
+/// Records the number of a node's replica. A lower number than the known one is outdated.
 pub(super) fn know(
     state: &mut SystemState,
     store: &mut dyn StateStore,
@@ -41,7 +39,7 @@ pub(super) fn know(
     save(state, store, shard);
 }
 
-/// A node is gone for good, with its id.
+/// Removes the numbers of a removed member.
 pub(super) fn forget_node(state: &mut SystemState, store: &mut dyn StateStore, node: NodeId) {
     let of_node = state.replicas.iter_mut();
     let of_node = of_node.filter_map(|(shard, numbers)| numbers.remove(&node).map(|_| *shard));
@@ -51,7 +49,7 @@ pub(super) fn forget_node(state: &mut SystemState, store: &mut dyn StateStore, n
     }
 }
 
-/// None of the nodes is there any more.
+/// Removes all numbers.
 pub(super) fn forget_all(state: &mut SystemState, store: &mut dyn StateStore) {
     for shard in std::mem::take(&mut state.replicas).into_keys() {
         store.delete(&keys::system_replicas(shard));

@@ -1,8 +1,7 @@
-//! A cluster that goes on from a backup of another: its id, its only member, new lives of all shards.
+//! Converts the system state of a backup to that of a new cluster.
 //!
-//! Before it: a restore, which has the old cluster's state. After it: a start on that state, as of any node.
-//! Guarantees: programs, names and settings stay; nothing of the old cluster's nodes does; every shard is in a
-//! life that the old cluster has not had. Leaves to others: the shards' own states.
+//! Programs, names and settings remain. The old members are replaced by one node, and every shard gets a new
+//! incarnation.
 
 use transport::{ClusterId, Incarnation, NodeId};
 
@@ -13,7 +12,7 @@ use super::state::{Member, ShardAssignment, SystemState};
 use crate::keys;
 use crate::store::StateStore;
 
-/// What is new in a restored cluster.
+/// The identity of a restored cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Restored {
     /// Its id.

@@ -1,8 +1,4 @@
-//! The shard map: where shards live, and the moves that change it.
-//!
-//! Before it: the placement controller. After it: doors, which look up replicas; group openers.
-//! Guarantees: one move at a time for a shard; a shard is never left without a replica.
-//! Leaves to others: choosing moves (`placement`), carrying them out (the controller).
+//! Handles the commands that change the shard map. A shard has at most one move at a time, and always has a replica.
 
 use transport::{Incarnation, NodeId, ShardId};
 
@@ -26,7 +22,7 @@ pub(super) fn assign(
     if assignment.created {
         return Err(Refusal::new(
             "E-shard-created",
-            format!("shard {shard} exists already; only moves change its replicas"),
+            format!("shard {shard} already exists; only moves change its replicas"),
         ));
     }
     let Some(first) = replicas.first() else {
@@ -41,7 +37,7 @@ pub(super) fn assign(
     {
         return Err(Refusal::new(
             codes::MEMBER_UNKNOWN,
-            format!("node {stranger} is no member"),
+            format!("node {stranger} is not a member"),
         ));
     }
     assignment.preferred_leader = *first;
@@ -72,7 +68,7 @@ pub(super) fn begin_move(
     if let Some(under_way) = assignment.step.filter(|under_way| *under_way != step) {
         return Err(Refusal::new(
             "E-move-under-way",
-            format!("shard {shard} is being moved already: {under_way}"),
+            format!("shard {shard} already has a move in progress: {under_way}"),
         ));
     }
     check_move(state, &assignment, step)?;
@@ -97,7 +93,7 @@ pub(super) fn end_move(
     if assignment.step.take() != Some(step) {
         return Err(Refusal::new(
             "E-move-unknown",
-            format!("this move is not under way: {step}"),
+            format!("this move is not in progress: {step}"),
         ));
     }
     assignment.reason = None;
@@ -108,7 +104,7 @@ pub(super) fn end_move(
     Ok(())
 }
 
-/// Lets a shard go on from one replica.
+/// Starts a new incarnation of a shard from one replica.
 pub(super) fn recover(
     state: &mut SystemState,
     store: &mut dyn StateStore,
@@ -120,7 +116,7 @@ pub(super) fn recover(
         return Err(Refusal::new(
             codes::WRONG_INCARNATION,
             format!(
-                "shard {shard} is in incarnation {}, not {incarnation}: it was recovered meanwhile",
+                "shard {shard} is in incarnation {}, not {incarnation}; it was already recovered",
                 assignment.incarnation
             ),
         ));
@@ -128,7 +124,7 @@ pub(super) fn recover(
     if !assignment.replicas.contains(&from) {
         return Err(Refusal::new(
             codes::MOVE_IMPOSSIBLE,
-            format!("node {from} holds no replica of shard {shard}, so it cannot go on from it"),
+            format!("cannot recover from node {from}: it has no replica of shard {shard}"),
         ));
     }
     let recovered = ShardAssignment {
@@ -145,8 +141,8 @@ pub(super) fn recover(
     Ok(())
 }
 
-/// Takes what was asked of shards: all of it or nothing.
-pub(super) fn place(
+/// Sets requested placements, either all or none of them.
+pub(super) fn set_placements(
     state: &mut SystemState,
     store: &mut dyn StateStore,
     places: &[(ShardId, Option<Place>)],
@@ -176,7 +172,7 @@ fn check_place(
     if let Some(stranger) = named.find(|node| !state.members.contains_key(node)) {
         return Err(Refusal::new(
             codes::MEMBER_UNKNOWN,
-            format!("node {stranger} is no member"),
+            format!("node {stranger} is not a member"),
         ));
     }
     let held = match place.replicas.is_empty() {
@@ -186,13 +182,13 @@ fn check_place(
     match place.leader {
         Some(leader) if !held.contains(&leader) => Err(Refusal::new(
             codes::MOVE_IMPOSSIBLE,
-            format!("node {leader} holds no replica of shard {shard}, so it cannot lead it"),
+            format!("node {leader} holds no replica of shard {shard}, so it cannot be the leader"),
         )),
         _ => Ok(()),
     }
 }
 
-/// A node that is no member any more is nowhere to be.
+/// Clears the requested placements that mention a removed member.
 pub(super) fn forget_places(state: &mut SystemState, store: &mut dyn StateStore, node: NodeId) {
     let names = |place: &Place| place.leader == Some(node) || place.replicas.contains(&node);
     let of_node = state.shards.iter();
@@ -240,7 +236,7 @@ fn carry_out(assignment: &mut ShardAssignment, step: Move) {
         }
         Move::RemoveReplica { node, .. } => {
             assignment.replicas.retain(|replica| *replica != node);
-            // A lead that was asked for ends with the replica.
+            // A request for leadership ends with the replica.
             let led = |place: &Place| place.wish == Wish::Transfer && place.leader == Some(node);
             if assignment.place.as_ref().is_some_and(led) {
                 assignment.place = None;

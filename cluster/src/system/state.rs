@@ -1,8 +1,4 @@
-//! The system group's state in memory, and how it is kept in its store.
-//!
-//! Before it: `members`, `shards`, `programs`, which change it. After it: every node's view.
-//! Guarantees: what is in the store after a commit is what [`load`] reads.
-//! Leaves to others: what may change when.
+//! The state of the system group, and its storage.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +14,7 @@ use crate::message::ProgramId;
 use crate::placement::{Move, Place, Reason};
 use crate::store::{StateRead, StateStore, StoreError};
 
-/// Why the system state cannot go on.
+/// An error that stops the system group on this node.
 #[derive(Debug, thiserror::Error)]
 pub enum SystemError {
     /// The store failed.
@@ -26,22 +22,22 @@ pub enum SystemError {
     Store(#[from] StoreError),
     /// A record that this version cannot read.
     #[error(
-        "E-system-corrupt: the record under {key:02x?} of the system group cannot be read: {reason}"
+        "E-system-corrupt: cannot decode the system group's record at key {key:02x?}: {reason}"
     )]
     Corrupt {
         /// Its key.
         key: Vec<u8>,
-        /// What the decoder says.
+        /// The decoder's error.
         reason: String,
     },
 }
 
-/// Whether a member takes replicas and leads.
+/// Whether a member accepts replicas and leadership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MemberState {
-    /// It does.
+    /// It accepts them.
     Active,
-    /// It hands them over.
+    /// It is handing them over to other nodes.
     Draining,
 }
 
@@ -50,17 +46,17 @@ pub enum MemberState {
 pub struct Member {
     /// Its id.
     pub id: NodeId,
-    /// Its name, for people.
+    /// Its display name.
     pub name: String,
-    /// The address of its HTTP listener, for people and other nodes; empty where it has none.
+    /// The address of its HTTP listener; empty if it has none.
     pub http: String,
-    /// Whether it takes replicas and leads.
+    /// Whether it accepts replicas and leadership.
     pub state: MemberState,
-    /// Which versions of what scripts mean its program runs.
+    /// The semantics versions that its binary supports.
     pub semantics: Semantics,
 }
 
-/// A range of versions of what scripts mean, see `vm::semantics`.
+/// A range of semantics versions (`vm::semantics`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Semantics {
     /// The oldest.
@@ -70,7 +66,7 @@ pub struct Semantics {
 }
 
 impl Default for Semantics {
-    /// What this program runs.
+    /// Returns the range that this binary supports.
     fn default() -> Semantics {
         Semantics {
             oldest: vm::semantics::OLDEST,
@@ -80,7 +76,7 @@ impl Default for Semantics {
 }
 
 impl Semantics {
-    /// Whether it has that version.
+    /// Returns whether the range contains the version.
     #[must_use]
     pub fn contains(self, version: u32) -> bool {
         (self.oldest..=self.latest).contains(&version)
@@ -96,12 +92,12 @@ impl std::fmt::Display for Semantics {
     }
 }
 
-/// Where a shard lives.
+/// A shard's entry in the shard map.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShardAssignment {
-    /// Which life of the shard.
+    /// The shard's incarnation.
     pub incarnation: Incarnation,
-    /// The node whose replica this life goes on from; none in the first.
+    /// The node from whose replica this incarnation was recovered; `None` for the first.
     pub recovered_from: Option<NodeId>,
     /// The nodes that hold it, ascending.
     pub replicas: Vec<NodeId>,
@@ -109,22 +105,22 @@ pub struct ShardAssignment {
     pub preferred_leader: NodeId,
     /// Whether its group was initialised.
     pub created: bool,
-    /// What is under way.
+    /// The move in progress.
     pub step: Option<Move>,
-    /// Why it moves.
+    /// The reason for that move.
     pub reason: Option<Reason>,
-    /// Where it was asked to be.
+    /// The requested placement.
     pub place: Option<Place>,
 }
 
-/// What is known of a program without its bytes.
+/// The metadata of a program.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProgramInfo {
     /// Bytes of its encoding.
     pub bytes: u64,
     /// Names of its exported workers.
     pub workers: Vec<String>,
-    /// What those of them hear on the bus that hear something.
+    /// The bus subscriptions of its exported workers.
     pub subscriptions: Vec<(String, vm::options::Subscription)>,
     /// When it was installed, in milliseconds of the group's time.
     pub installed_ms: u64,
@@ -135,24 +131,24 @@ pub struct ProgramInfo {
 pub struct ActiveName {
     /// The program.
     pub program: ProgramId,
-    /// The version of the state at which it was given.
+    /// The version of the state at which the name was assigned.
     pub version: u64,
 }
 
-/// All of it but the bytes of programs.
+/// The state of the system group, except for the encoded programs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SystemState {
     /// None before [`super::SystemCommand::Initialise`].
     pub cluster: Option<ClusterId>,
     /// The cluster's name.
     pub name: String,
-    /// Number of shards; 0 before the cluster was made.
+    /// The number of shards; 0 before the cluster is created.
     pub shard_count: u32,
     /// Settings.
     pub settings: SystemSettings,
-    /// The version of what scripts mean; 0 before the cluster was made.
+    /// The active semantics version; 0 before the cluster is created.
     pub semantics: u32,
-    /// Counts the changes.
+    /// The number of applied changes.
     pub version: u64,
     /// Time of the last entry, in milliseconds.
     pub time_ms: u64,
@@ -164,11 +160,11 @@ pub struct SystemState {
     pub programs: BTreeMap<ProgramId, ProgramInfo>,
     /// Active names.
     pub names: BTreeMap<(Namespace, String), ActiveName>,
-    /// How often nodes were given a shard again, by shard; see [`SystemState::replica_number`].
+    /// The replica number of each node, by shard; see [`SystemState::replica_number`].
     pub replicas: BTreeMap<ShardId, BTreeMap<NodeId, u16>>,
 }
 
-/// The single record of what has no family of its own.
+/// The record for the state that has no key family of its own.
 #[derive(Default, Serialize, Deserialize)]
 struct Meta {
     cluster: Option<ClusterId>,
@@ -181,8 +177,8 @@ struct Meta {
 }
 
 impl SystemState {
-    /// The number of a node's replica of a shard, the last that it was given: 0 for the first. Each has a log of its own,
-    /// so each has a number of its own.
+    /// Returns the number of a node's latest replica of a shard; 0 for the first. Each replica has its own log, and
+    /// therefore its own number.
     #[must_use]
     pub fn replica_number(&self, shard: ShardId, node: NodeId) -> u16 {
         let numbers = self.replicas.get(&shard);
@@ -202,7 +198,7 @@ impl SystemState {
         }
     }
 
-    /// BLAKE3 over all records. The state is small, so it is hashed whole.
+    /// Hashes all records with BLAKE3. The state is small enough to hash in full.
     #[must_use]
     pub(super) fn hash(&self) -> StateHash {
         let mut hasher = blake3::Hasher::new();

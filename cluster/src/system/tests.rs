@@ -1,4 +1,4 @@
-//! Tests of the system group: commands, refusals, and what a new start reads back.
+//! Tests of the system group's commands, rejections and persistence.
 
 use super::*;
 use crate::entries::entry::EntryStamp;
@@ -84,11 +84,11 @@ impl Bench {
                 assert_eq!(self.system.state().shards, before.shards);
                 refusal.code
             }
-            SystemOutcome::Done { .. } => panic!("it was not refused"),
+            SystemOutcome::Done { .. } => panic!("it was not rejected"),
         }
     }
 
-    /// Opens the store again; the state must be what it was.
+    /// Reopens the store, and checks that the state is unchanged.
     fn reopen(self) -> Bench {
         let (state, hash) = (self.system.state().clone(), self.system.state_hash());
         drop(self.system);
@@ -182,7 +182,7 @@ fn moves_change_the_map_when_they_are_done() {
         step: remove,
         reason: Reason::Uneven,
     });
-    // A late repeat of the end of the move before ends nothing.
+    // A late repeat of the previous move's end changes nothing.
     assert_eq!(bench.refused(added), "E-move-unknown");
     let under_way = &bench.system.state().shards[&shard];
     assert_eq!(under_way.step, Some(remove));
@@ -235,7 +235,7 @@ fn a_node_that_is_given_a_shard_again_has_another_replica() {
     let move_of = |bench: &mut Bench, step: Move, done: bool| {
         let reason = Reason::Uneven;
         for _ in 0..2 {
-            // A repeat of a move that is under way begins nothing.
+            // Repeating a move in progress does not start another.
             bench.done(SystemCommand::BeginMove { step, reason });
         }
         bench.done(SystemCommand::EndMove { step, done });
@@ -272,7 +272,7 @@ fn a_node_that_is_given_a_shard_again_has_another_replica() {
             number,
         });
     }
-    assert_eq!(number(&bench), 5, "what a node holds is never forgotten");
+    assert_eq!(number(&bench), 5, "the number never decreases");
     assert_eq!(bench.system.state().replica_number(ShardId(2), node), 0);
     move_of(&mut bench, away, true);
     for shard in [0, 2, 3].map(ShardId) {
@@ -412,7 +412,7 @@ fn what_scripts_mean_changes_once_all_members_support_it() {
     let (code, message) = refused(bench.apply(raise(2)));
     assert_eq!(code, "E-semantics");
     assert!(
-        message.contains("n3 runs 1") && !message.contains("n1"),
+        message.contains("n3 supports 1") && !message.contains("n1"),
         "{message}"
     );
     bench.done(upgraded(3));

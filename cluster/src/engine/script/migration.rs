@@ -1,17 +1,17 @@
-//! Runs of one compiled script that take another: `vm::migration` behind the shard's view of an engine.
+//! Implements the engine's `Migration` trait with `vm::migration`.
 
 use std::sync::Arc;
 
 use super::{ScriptRun, effect};
 use crate::engine::{Context, Migration, Moved, Run};
 
-/// A plan with the program that it leads to.
+/// A migration plan and its target program.
 struct Way {
     program: Arc<vm::Program>,
     plan: vm::migration::Plan,
 }
 
-/// The way that a plan describes.
+/// Decodes a plan for a migration to `program`.
 pub(super) fn to(program: &Arc<vm::Program>, plan: &[u8]) -> Result<Box<dyn Migration>, String> {
     let plan = vm::migration::Plan::decode(plan).map_err(|error| error.to_string())?;
     let program = Arc::clone(program);
@@ -26,7 +26,7 @@ impl Migration for Way {
         context: &Context<'_>,
     ) -> Result<Moved, String> {
         let run = run.as_any().downcast_ref::<ScriptRun>();
-        let run = run.ok_or("it is no run of a script")?;
+        let run = run.ok_or("the run does not belong to the script engine")?;
         let context = vm::TurnContext {
             now_ms: context.now_ms,
             seed: context.seed,

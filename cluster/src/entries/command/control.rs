@@ -6,12 +6,12 @@ use transport::{Address, HybridTime, MessageId, Namespace, Stamp};
 use crate::message::ProgramId;
 use crate::record::{Allowance, Quota};
 
-/// Changes what happens to the queued work of some names. Every shard gets it; a repeat is harmless.
+/// A change to the handling of queued work for some names. Every shard receives it, and it is idempotent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Control {
     /// The names, without keys.
     pub names: Vec<Address>,
-    /// Identifies the operation that it is a part of.
+    /// The operation that this step belongs to.
     pub operation: MessageId,
     /// The change.
     pub change: ControlChange,
@@ -29,26 +29,26 @@ pub enum ControlChange {
         /// Whether instances undo their sagas, and therefore still receive messages.
         undoes: bool,
     },
-    /// Open a fence that makes starts begin in this program.
+    /// Open a fence that redirects starts to this program.
     Redirect(ProgramId),
     /// Close the operation's fence at a time that no shard had passed when its part was done.
     Close(HybridTime),
 }
 
-/// Applies an action to the next page of the instances of a name.
+/// An action on the next page of a name's instances.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sweep {
     /// The name, without a key.
     pub name: Address,
     /// The stamp of the operation.
     pub stamp: Stamp,
-    /// What happens to each instance.
+    /// The action for each instance.
     pub action: WorkerAction,
     /// Only instances after this one.
     pub after: Option<Address>,
 }
 
-/// What an operator can do to all instances of a worker.
+/// An operator's action on all instances of a worker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WorkerAction {
     /// Pause them.
@@ -60,12 +60,12 @@ pub enum WorkerAction {
         /// Kill those that have not ended after this many milliseconds.
         within_ms: Option<u64>,
     },
-    /// End them at once.
+    /// Kill them immediately.
     Kill,
 }
 
 impl WorkerAction {
-    /// What the action does to queued work.
+    /// Returns the change that the action makes to queued work.
     #[must_use]
     pub const fn change(self) -> ControlChange {
         match self {
@@ -77,7 +77,7 @@ impl WorkerAction {
     }
 }
 
-/// Changes the quota of a namespace in one shard.
+/// A change to the quota of a namespace in one shard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum QuotaChange {
     /// New limits; without any, the quota is removed.

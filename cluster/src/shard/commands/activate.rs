@@ -1,9 +1,7 @@
-//! `Activate`: which programs serve which names from now on.
+//! `Activate`: assigns names to programs.
 //!
-//! Before it: a deploy, after every shard holds the programs. After it: daemons begin, and what
-//! waited for a service of that name goes to the worker.
-//! Guarantees: older activations never undo later ones; running instances keep their program.
-//! Leaves to others: migrating running instances.
+//! Daemons start, and messages queued for a service of the same name go to the worker. An older activation never
+//! overrides a newer one. Running instances keep their program.
 
 use transport::Address;
 
@@ -61,7 +59,7 @@ pub(crate) fn apply(workers: &mut Workers, activate: &Activate) -> Result<Outcom
     Ok(Outcome::Done)
 }
 
-/// Every name must be an address, and every program must be here and have the worker.
+/// Checks that every name is valid, and that its program is installed and exports it.
 fn check(workers: &mut Workers, activate: &Activate) -> Result<Option<Refusal>, ShardError> {
     for (name, id) in &activate.names {
         if let Err(error) = Address::bare(activate.namespace.clone(), name.as_str()) {
@@ -74,7 +72,9 @@ fn check(workers: &mut Workers, activate: &Activate) -> Result<Option<Refusal>, 
         else {
             return Ok(Some(Refusal::new(
                 codes::UNKNOWN_PROGRAM,
-                format!("the program {id} for {name} is not installed here; install it first"),
+                format!(
+                    "the program {id} for {name} is not installed in this shard; install it first"
+                ),
             )));
         };
         if !program.worker(name).is_some_and(|facts| facts.exported) {

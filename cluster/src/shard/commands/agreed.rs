@@ -1,9 +1,6 @@
-//! `Agreed`: what the majority of the replicas says about the state at a checkpoint.
+//! `Agreed`: records the replicas' verdict on a checkpoint.
 //!
-//! Before it: the leader, which collected what the replicas said. After it: each replica, which
-//! compares it with its own hash; where there was no majority, nothing until one is settled.
-//! Guarantees: verdicts are chained; an older one than the last changes nothing.
-//! Leaves to others: fencing a replica in the minority.
+//! A verdict without a majority stops the shard until a later one resolves it. An outdated verdict changes nothing.
 
 use crate::codes;
 use crate::entries::agreement::Verdict;
@@ -14,7 +11,7 @@ use crate::shard::{Shard, ShardError};
 pub(crate) fn apply(shard: &mut Shard, verdict: &Verdict) -> Result<Outcome, ShardError> {
     if verdict.said.len() > VERDICT_REPLICAS_MAX {
         let reason = format!(
-            "a verdict with the answers of {} replicas; at most {VERDICT_REPLICAS_MAX} fit",
+            "the verdict has hashes from {} replicas; the maximum is {VERDICT_REPLICAS_MAX}",
             verdict.said.len()
         );
         return Ok(Outcome::Refused(Refusal::new(codes::MALFORMED, reason)));

@@ -1,8 +1,7 @@
-//! `BeginLife`: the shard goes on as a new incarnation of itself, from what this replica holds.
+//! `BeginIncarnation`: starts a new incarnation of the shard from this replica's state, after a recovery or restore.
 //!
-//! Before it: the leader of a group that was made anew from one replica. After it: every other shard is
-//! told (`Meet`). Guarantees: a life that has begun does not begin again; a shard that had stopped for
-//! want of a majority goes on. Leaves to others: which replica (an operator).
+//! The command is idempotent. It also resumes a shard that had stopped without a majority. The leader then sends
+//! `Handshake` to every other shard.
 
 use transport::Incarnation;
 

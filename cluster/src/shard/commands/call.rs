@@ -1,6 +1,6 @@
-//! `Call`: an operator retries, answers or fails an open call of a service.
+//! `Call`: an operator retries, answers or fails an open service call.
 //!
-//! A repeated command has its effect once. What each order does is in `services::dispatch::operator`.
+//! A repeated command takes effect once. `services::dispatch::operator` implements the actions.
 
 use crate::codes;
 use crate::entries::command::CallRequest;

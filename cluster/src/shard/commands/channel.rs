@@ -1,7 +1,4 @@
-//! `ChannelAcked`: the target of a channel has committed what it was sent.
-//!
-//! Before it: the leader's pump, lazily. After it: the parcels are forgotten.
-//! Guarantees: late and repeated acknowledgements change nothing. Leaves to others: sending.
+//! `ChannelAcked`: deletes parcels that their target has committed. Late and repeated acknowledgements change nothing.
 
 use crate::entries::command::ChannelAcked;
 use crate::entries::outcome::Outcome;

@@ -1,8 +1,5 @@
-//! `Checkpoint`: the hash of the state at this place of the log.
-//!
-//! Before it: the leader, now and then. After it: replicas that compare.
-//! Guarantees: equal entries give an equal hash; only what changed since is hashed anew.
-//! Leaves to others: collecting the answers and what follows from a difference.
+//! `Checkpoint`: returns the state hash at this log position, for replicas to compare. Only changed instances are
+//! hashed again.
 
 use crate::entries::outcome::Outcome;
 use crate::shard::{Shard, ShardError};

@@ -1,7 +1,4 @@
-//! `Configure`: new limits, from this command on.
-//!
-//! Before it: an operator. After it: every later turn and command of this shard.
-//! Guarantees: limits that would stop the shard are refused. Leaves to others: which are wise.
+//! `Configure`: changes the shard's limits. Limits that would stall the shard are rejected.
 
 use crate::codes;
 use crate::entries::outcome::{Outcome, Refusal};

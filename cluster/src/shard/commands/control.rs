@@ -21,7 +21,7 @@ use crate::store::{prefix_end, successor};
 /// How long a fence stays open if its gateway fails, in milliseconds.
 const FENCE_LEASE_MS: u64 = 60_000;
 
-/// Instances that one sweep visits at most.
+/// The maximum number of instances that one sweep visits.
 const SWEEP_ROWS: usize = 1024;
 
 pub(crate) fn apply(workers: &mut Workers, control: &Control) -> Result<Outcome, ShardError> {
@@ -33,7 +33,7 @@ pub(crate) fn apply(workers: &mut Workers, control: &Control) -> Result<Outcome,
             ControlChange::Pause | ControlChange::Stop { .. }
         );
         if acts && serving.is_some_and(|(_, _, facts)| facts.reactive) {
-            let message = format!("{name} is a reactive function: it stops when it has no readers");
+            let message = format!("{name} is a reactive function; it stops when it has no readers");
             return Ok(Outcome::Refused(Refusal::new(codes::REACTIVE, message)));
         }
     }
@@ -85,7 +85,7 @@ fn change(
         ControlChange::Close(until) => {
             drains = close(&mut control.stop, operation, until);
             close(&mut control.redirect, operation, until);
-            // Whatever this shard creates from now on is outside the fence.
+            // Everything that this shard creates from now on is outside the fence.
             records.meta.hybrid = records.meta.hybrid.merge(until, records.now_ms);
         }
     }

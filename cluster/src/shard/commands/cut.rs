@@ -1,8 +1,6 @@
-//! `Cut`: what was applied before it is this shard's part of a backup, what comes after it is not.
+//! `Cut`: marks the end of this shard's part of a backup.
 //!
-//! Before it: whoever makes a backup, or a message of a shard that has made the cut. After it: nothing here;
-//! the state at the cut is computed from an earlier one and the log (`shard/cuts`).
-//! Guarantees: a cut is made once, and its number never falls. Leaves to others: carrying marks (`cut`).
+//! Each cut is made once, and the cut number never decreases. `shard::cuts` reconstructs the state at a cut.
 
 use crate::entries::outcome::Outcome;
 use crate::shard::{Shard, ShardError};

@@ -1,7 +1,4 @@
-//! `RetryDeadLetter` and `DiscardDeadLetter`: what people decide about dead letters.
-//!
-//! Before it: the door. After it: the run queue, or nothing.
-//! Guarantees: a dead letter is sent again once, under its own id. Leaves to others: listing.
+//! `RetryDeadLetter` and `DiscardDeadLetter`. A retry sends the message once, with its original id.
 
 use transport::Address;
 use vm::Intent;

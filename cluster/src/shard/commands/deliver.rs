@@ -1,9 +1,7 @@
-//! `Deliver`: parcels of one channel. Takes exactly the next number and those after it.
+//! `Deliver`: accepts parcels from another shard.
 //!
-//! Before it: the pump of the source's leader. After it: the run queue.
-//! Guarantees: each number is taken once and in order, however often and in whatever order batches
-//! come; nothing is refused for being too much, because push-back between shards would deadlock.
-//! Leaves to others: carrying, and the source's records.
+//! Each parcel number is accepted once and in order, even if batches are duplicated or reordered. Parcels are never
+//! rejected because of load, since backpressure between shards could deadlock.
 
 use transport::DecodeError;
 
@@ -20,7 +18,7 @@ pub(crate) fn apply(shard: &mut Shard, deliver: &Deliver) -> Result<Outcome, Sha
     }
     if let Err(error) = take(outbox, deliver) {
         let what = format!(
-            "a parcel from shard {} cannot be read: {error}",
+            "cannot decode a parcel from shard {}: {error}",
             deliver.source
         );
         return Ok(Outcome::Refused(Refusal::new(codes::MALFORMED, what)));
@@ -34,12 +32,12 @@ pub(crate) fn apply(shard: &mut Shard, deliver: &Deliver) -> Result<Outcome, Sha
     })
 }
 
-/// The refusal of a channel that one of its ends has left behind.
+/// Rejects a batch if either end of its channel is in a different incarnation.
 fn of_another_life(outbox: &Outbox, deliver: &Deliver) -> Option<Refusal> {
     let here = &outbox.records.identity;
     if deliver.target_incarnation != here.incarnation {
         let what = format!(
-            "the channel is for incarnation {} of shard {}, this is {}",
+            "the channel is for incarnation {} of shard {}, but the shard is in incarnation {}",
             deliver.target_incarnation, here.shard, here.incarnation
         );
         return Some(Refusal::new(codes::WRONG_INCARNATION, what));
@@ -47,14 +45,14 @@ fn of_another_life(outbox: &Outbox, deliver: &Deliver) -> Option<Refusal> {
     let known = outbox.lives.of(deliver.source);
     (deliver.source_incarnation < known).then(|| {
         let what = format!(
-            "the channel is of incarnation {} of shard {}, which is in incarnation {known}",
+            "the channel is from incarnation {} of shard {}, which is now in incarnation {known}",
             deliver.source_incarnation, deliver.source
         );
         Refusal::new(codes::WRONG_INCARNATION, what)
     })
 }
 
-/// Queues the parcels that are new; none where those before them are missing.
+/// Queues the new parcels, or none if there is a gap before them.
 fn take(outbox: &mut Outbox, deliver: &Deliver) -> Result<(), DecodeError> {
     let source = (deliver.source, deliver.source_incarnation);
     let skipped = outbox.channels.expects(source).checked_sub(deliver.first);

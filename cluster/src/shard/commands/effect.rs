@@ -1,8 +1,4 @@
-//! `EffectDone`: what an external service said, or that it said nothing.
-//!
-//! Before it: the leader's driver, after a request on the bus. After it: the answer as a message to
-//! the sender, the next message of the queue, or a rest. Guarantees: a message's result counts once.
-//! Leaves to others: the service's queue (`shard::services`).
+//! `EffectDone`: applies the result of a service request under semantics version 1. Each message's result counts once.
 
 use transport::Address;
 use vm::Intent;
@@ -24,7 +20,7 @@ pub(crate) fn apply(workers: &mut Workers, done: &EffectDone) -> Result<Outcome,
         }
         EffectResult::Acknowledged => {
             if let Some(asked) = workers.service_done(&service, done.message)? {
-                // A call waits for a reply, and there is none but this.
+                // A call needs a reply, so an empty acknowledgement becomes `null`.
                 let call = asked.intent.asks();
                 let reply = call.map(|_| Body::from_data(vm::Data::Null));
                 answer(workers, service, &asked, reply)?;
@@ -40,7 +36,7 @@ pub(crate) fn apply(workers: &mut Workers, done: &EffectDone) -> Result<Outcome,
     Ok(Outcome::Done)
 }
 
-/// Notes that a service took a message, and tells its sender what the service said.
+/// Records that a service accepted a message, and forwards its reply to the sender.
 fn answer(
     workers: &mut Workers,
     service: Address,
@@ -67,7 +63,7 @@ fn answer(
         program: None,
         hops: 0,
         body,
-        // To who called, the answer is the reply. The caller's shard may follow a later version than this one.
+        // For a caller this is the reply. The caller's shard may use a later semantics version than this one.
         intent: asked.intent.asks().map_or(Intent::Tell, Intent::Answer),
     }))
 }

@@ -1,9 +1,6 @@
-//! `Follow`: a newer version of what scripts mean, from this command on.
+//! `SetSemantics`: switches the shard to a newer semantics version.
 //!
-//! Before it: the leader's driver, once the cluster has put that version in force. After it: whoever asks
-//! `Shard::semantics` before it does what an earlier version did otherwise.
-//! Guarantees: all replicas change at one command, also those that apply an old log; it never goes back.
-//! Leaves to others: which versions there are (`vm::semantics`).
+//! All replicas switch at the same command, including those that apply an old log. The version never decreases.
 
 use crate::entries::outcome::Outcome;
 use crate::shard::{ShardError, Workers};

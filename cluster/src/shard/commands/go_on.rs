@@ -1,8 +1,4 @@
-//! `Continue`: go on with what earlier commands left in the run queue and the lanes.
-//!
-//! Before it: the leader's driver, as long as something is left. After it: turns.
-//! Guarantees: one command's budget is spent, then others have their turn.
-//! Leaves to others: proposing it again.
+//! `Continue`: spends one command's budget on the jobs left in the run queue and the lanes.
 
 use crate::entries::outcome::Outcome;
 use crate::shard::{ShardError, Workers};

@@ -1,8 +1,5 @@
-//! `Heard`: what came of a request to a service.
-//!
-//! Before it: the leader's driver, after a request on the bus or over HTTP, or whoever answers later. After it: the
-//! answer as a message to the sender, another attempt, or a dead letter. Guarantees: who answers is told whether
-//! anybody waits. Leaves to others: the service's requests (`shard::dispatch`).
+//! `ServiceReport`: applies the result or progress of a service request, and returns whether the request was still
+//! open.
 
 use crate::entries::command::{EffectDone, EffectResult};
 use crate::entries::dispatch::{Heard, ServiceError, Word};
@@ -15,7 +12,7 @@ pub(crate) fn apply(workers: &mut Workers, heard: &Heard) -> Result<Outcome, Sha
     Ok(Outcome::Wanted(wanted))
 }
 
-/// What an earlier version's driver reports of a request that the shard keeps as this version does.
+/// Applies an `EffectDone` from a version 1 leader to a request that a dispatcher now holds.
 pub(crate) fn apply_earlier(
     workers: &mut Workers,
     done: &EffectDone,

@@ -1,7 +1,4 @@
-//! `Install`: a program for this shard to hold.
-//!
-//! Before it: a deploy. After it: `Activate`, and runs that carry the program's hash.
-//! Guarantees: bytes are verified before anything runs them. Leaves to others: names.
+//! `Install`: verifies a program and stores it in this shard.
 
 use crate::codes;
 use crate::entries::command::Install;
@@ -17,7 +14,7 @@ pub(crate) fn apply(workers: &mut Workers, install: &Install) -> Result<Outcome,
         Ok(_) => Outcome::Done,
         Err(reason) => Outcome::Refused(Refusal::new(
             codes::BAD_PROGRAM,
-            format!("these bytes are no program that this version runs: {reason}"),
+            format!("invalid or unsupported program: {reason}"),
         )),
     };
     workers.run_queue()?;

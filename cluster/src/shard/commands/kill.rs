@@ -1,9 +1,7 @@
-//! `Kill`: an instance ended by a client.
+//! `Kill` and `Cancel`: a client ends an instance.
 //!
-//! Before it: the door. After it: the end of the run.
-//! Guarantees: takes effect at once, before what waits in the run queue; what the victim sent
-//! stands; a bare name means the one instance of a worker without `key`.
-//! Leaves to others: watchers, and what waits in the mailbox (`shard::ends`).
+//! Both take effect immediately, ahead of the run queue. Messages that the instance has already sent are still
+//! delivered. For `Kill`, a bare name means the single instance of a worker without `key`.
 
 use transport::Address;
 
@@ -23,7 +21,7 @@ pub(crate) fn apply(shard: &mut Shard, request: &KillRequest) -> Result<Outcome,
             return Ok(Some(Refusal::new(codes::UNKNOWN_INSTANCE, message)));
         };
         workers.outbox.records.watch_at(&target);
-        // One that failed may still have state, which goes with it.
+        // A failed instance may still have state, which the kill removes.
         if !workers.keeps_state_of(&target)?
             && let Some(refusal) = refusal(workers, &target)?
         {
@@ -39,7 +37,7 @@ pub(crate) fn apply(shard: &mut Shard, request: &KillRequest) -> Result<Outcome,
     })
 }
 
-/// Ends an instance that undoes first what its sagas did.
+/// Cancels an instance, which undoes its sagas first.
 pub(crate) fn cancel(shard: &mut Shard, request: &KillRequest) -> Result<Outcome, ShardError> {
     shard.request(&request.door, &request.target, |workers| {
         let target = &request.target;
@@ -57,7 +55,7 @@ pub(crate) fn cancel(shard: &mut Shard, request: &KillRequest) -> Result<Outcome
     })
 }
 
-/// Why nothing can be done with an instance that never was, or has ended.
+/// Rejects a request for an instance that does not exist or has ended.
 pub(super) fn refusal(
     workers: &mut Workers,
     target: &Address,

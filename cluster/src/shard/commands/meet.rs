@@ -1,8 +1,7 @@
-//! `Meet` and `Met`: a shard that began a new incarnation says so to another, and hears how far that one has
-//! taken the channel of the old incarnation.
+//! `Handshake` and `HandshakeAck`: a shard announces its new incarnation to another shard, and they exchange their
+//! positions in the old channels.
 //!
-//! Before it: the driver of the new incarnation's leader. After it: both channels go on, numbered from 1.
-//! Guarantees: either may be repeated. Leaves to others: the numbers (`shard/lives`).
+//! Both channels then restart at number 1. Both commands are idempotent.
 
 use crate::entries::command::{Meet, Met};
 use crate::entries::outcome::Outcome;
@@ -12,7 +11,7 @@ pub(crate) fn meet(workers: &mut Workers, meet: &Meet) -> Result<Outcome, ShardE
     let known = workers.outbox.lives.of(meet.source);
     let outcome = workers.outbox.meet(meet)?;
     workers.outbox.records.forget_scheduled(Some(meet.source))?;
-    // Runs that began since the first time keep their places when it is repeated.
+    // On a repeated handshake, runs that started since the first one keep their slots.
     if workers.outbox.lives.of(meet.source) > known {
         workers.forget_places(Some(meet.source))?;
         workers.ask_gates_again(Some(meet.source))?;

@@ -1,8 +1,5 @@
-//! `Migrate`: running instances of one name take another program.
-//!
-//! Before it: the door, which has made a plan for each program that they have. After it: what waits for them.
-//! Guarantees: one command looks at a bounded part, and does nothing to what it moved before.
-//! Leaves to others: moving one (`shard::migrations`).
+//! `Migrate`: migrates one page of a name's running instances to another program. Instances that were already migrated
+//! are skipped.
 
 use crate::codes;
 use crate::entries::command::Migrate;
@@ -11,7 +8,7 @@ use crate::shard::{ShardError, Workers};
 
 pub(crate) fn apply(workers: &mut Workers, migrate: &Migrate) -> Result<Outcome, ShardError> {
     if workers.is_superseded(migrate)? {
-        let what = format!("{} was deployed again meanwhile", migrate.name);
+        let what = format!("{} was deployed again during the migration", migrate.name);
         return Ok(Outcome::Refused(Refusal::new(codes::SUPERSEDED, what)));
     }
     match workers.migrate(migrate)? {
@@ -24,7 +21,8 @@ pub(crate) fn apply(workers: &mut Workers, migrate: &Migrate) -> Result<Outcome,
 }
 
 impl Workers {
-    /// Whether the name serves another program by now. Before version 3 whichever deploy came last to an instance had it.
+    /// Returns whether a later deploy has replaced the target program. Before version 3, the last migration to reach an
+    /// instance won.
     fn is_superseded(&mut self, migrate: &Migrate) -> Result<bool, ShardError> {
         let serves = self.outbox.programs.active(&migrate.name);
         if !vm::semantics::skips_superseded_migrations(self.outbox.records.semantics)

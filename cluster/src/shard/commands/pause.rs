@@ -1,8 +1,4 @@
-//! `Pause`: an instance that is to take nothing, or to go on.
-//!
-//! Before it: the door. After it: the turns that waited, where it goes on.
-//! Guarantees: takes effect at once, before what waits in the run queue; a repeat changes nothing.
-//! Leaves to others: what waits meanwhile (`shard::pauses`).
+//! `Pause`: pauses or resumes an instance. The command takes effect ahead of the run queue, and is idempotent.
 
 use super::kill;
 use crate::codes;

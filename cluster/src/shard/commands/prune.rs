@@ -1,8 +1,6 @@
-//! `Prune`: history goes before its time, so that the disk has room.
+//! `Prune`: removes history early to free disk space.
 //!
-//! Before it: the leader's driver, which holds the node's bound against what the shard keeps. After it:
-//! the next part of the walk. Guarantees: every replica forgets the same steps at the same place of
-//! the log; no turn, message or result depends on them. Leaves to others: how much may stay.
+//! Every replica removes the same steps at the same log position. No turn, message or result depends on them.
 
 use crate::entries::command::Prune;
 use crate::entries::outcome::Outcome;

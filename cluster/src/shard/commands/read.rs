@@ -1,8 +1,7 @@
-//! `Read`: a client reads a reactive function, once or for as long as it repeats this.
+//! `Read`: a client reads a reactive function.
 //!
-//! Before it: the door. After it: the function's run, here; the client reads its result from the state.
-//! Guarantees: the run begins if it does not run, in the program that serves the name, and goes on for a
-//! while without another reader. Leaves to others: waiting for the first result.
+//! The function's run starts if necessary, in the program that serves its name, and continues for a while without
+//! subscribers. The client reads the result from the state, and repeats the command to keep it current.
 
 use vm::reactive::instance_key;
 

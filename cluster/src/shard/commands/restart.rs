@@ -1,8 +1,6 @@
-//! `Restart`: a new run of an instance, with the state of the last one, in the program that serves its name now.
+//! `Restart`: replaces the run of an instance with a new one in the program that now serves its name.
 //!
-//! Before it: the door. After it: the run's first turn, and what waits in the mailbox.
-//! Guarantees: one command ends the old run and begins the new one; state, configuration and mailbox stay.
-//! Leaves to others: which state the new run has room for (`engine`).
+//! One command ends the old run and starts the new one. State, configuration and mailbox carry over.
 
 use crate::codes;
 use crate::entries::command::RestartRequest;

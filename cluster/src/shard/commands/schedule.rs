@@ -1,7 +1,5 @@
-//! `Schedule`: an operator pauses a schedule, lets it go on, or has runs for times that he names.
-//!
-//! Before it: the door. After it: the runs, as if the clock had started them (`turns::scheduled`).
-//! Guarantees: a time that has a run gets no other. Leaves to others: which times a schedule had.
+//! `Schedule`: an operator pauses or resumes a schedule, or starts runs for given times. A time never gets a second
+//! run.
 
 use crate::codes;
 use crate::entries::command::{ScheduleOrder, ScheduleRequest};

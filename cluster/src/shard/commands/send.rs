@@ -1,8 +1,7 @@
-//! `Send`: a message through a door.
+//! `Send`, `SendExisting` and `BusMessage`: a message from a gateway.
 //!
-//! Before it: the door of any node. After it: the run queue, behind what waits there.
-//! Guarantees: applied once, however often the door or the client repeats it; refused while too
-//! much waits. Leaves to others: routing and turns.
+//! The message is applied once, however often the gateway or the client repeats it. It is rejected while the shard is
+//! overloaded.
 
 use transport::Address;
 use vm::Intent;
@@ -17,12 +16,12 @@ pub(crate) fn apply(shard: &mut Shard, request: &SendRequest) -> Result<Outcome,
     take(shard, request, true, Intent::Tell)
 }
 
-/// As [`apply`], for a message that is refused where no run takes it.
+/// Like [`apply`], but rejects the message if the instance is not running.
 pub(crate) fn existing(shard: &mut Shard, request: &SendRequest) -> Result<Outcome, ShardError> {
     take(shard, request, true, Intent::Existing)
 }
 
-/// As [`apply`], for a message whose sender does not hear of it.
+/// Like [`apply`], for a message whose sender gets no response.
 pub(crate) fn hear(shard: &mut Shard, request: &SendRequest) -> Result<Outcome, ShardError> {
     take(shard, request, false, Intent::Tell)
 }
@@ -77,7 +76,7 @@ fn take(
     })
 }
 
-/// The refusal of a message to a reactive function, where this shard knows the name.
+/// Rejects a message to a reactive function, if this shard knows the name.
 fn reactive(workers: &mut Workers, to: &Address) -> Result<Option<Refusal>, ShardError> {
     let serving = workers
         .outbox
@@ -96,7 +95,7 @@ fn reactive(workers: &mut Workers, to: &Address) -> Result<Option<Refusal>, Shar
     )))
 }
 
-/// The refusal of a key that only the runtime makes and has not made: a message must not make it.
+/// Rejects a message to a nonexistent instance with a generated key, because only the runtime may create one.
 fn made_key_unknown(workers: &mut Workers, to: &Address) -> Result<Option<Refusal>, ShardError> {
     let is_made = to.key().is_some_and(|key| key.starts_with(MADE_KEY_PREFIX));
     if !is_made || workers.is_running(to)?.is_some() {

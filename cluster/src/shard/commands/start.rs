@@ -1,8 +1,6 @@
-//! `Start`: a run that a client asks for, with a key or a fresh one.
+//! `Start`: a client starts a run, with a given or generated key.
 //!
-//! Before it: the door. After it: the first turn, here or at the shard of the fresh key.
-//! Guarantees: an instance that runs is not started again (`E-running`); a key that only the
-//! runtime makes is refused. Leaves to others: the run.
+//! The request is rejected if the instance is already running (`E-running`) or the key is reserved for the runtime.
 
 use transport::{Address, MessageId};
 
@@ -37,7 +35,7 @@ pub(crate) fn apply(shard: &mut Shard, request: &StartRequest) -> Result<Outcome
     })
 }
 
-/// The instance to be started and its program.
+/// Resolves the instance to start and its program.
 fn prepare(
     workers: &mut Workers,
     request: &StartRequest,

@@ -1,4 +1,4 @@
-//! Tests of commands, with model workers that do what their messages say.
+//! The test harness for commands, with model workers that execute the steps in their messages.
 
 mod activation;
 mod agreement;
@@ -55,7 +55,7 @@ use crate::store::GroupId;
 use crate::store::StoreProvider;
 use crate::store::memory::{FlushMode, MemoryStores};
 
-/// One shard with a store in memory, and a clock that the test moves.
+/// One shard with an in-memory store and a manual clock.
 pub(super) struct Bench {
     pub(super) shard: Shard,
     pub(super) index: u64,
@@ -99,7 +99,7 @@ impl Bench {
         Bench::of(1)
     }
 
-    /// Shard 0 of so many.
+    /// Creates shard 0 of `shard_count`.
     pub(super) fn of(shard_count: u32) -> Bench {
         let store = MemoryStores::new(FlushMode::EveryUnits(1))
             .open(GroupId(1))
@@ -117,7 +117,7 @@ impl Bench {
         }
     }
 
-    /// A shard with the model program installed and active.
+    /// Creates a shard with the model program deployed.
     pub(super) fn new() -> Bench {
         let mut bench = Bench::empty();
         bench.deploy(&program());
@@ -215,7 +215,7 @@ impl Bench {
             .collect()
     }
 
-    /// Gives the shard up and opens its store again, as a node does that is started again.
+    /// Reopens the shard from its store, as a restarted node does.
     pub(super) fn reopen(&mut self, engine: Arc<dyn crate::engine::Engine>) {
         let identity = *self.shard.identity();
         let other = MemoryStores::new(FlushMode::EveryUnits(1));
@@ -226,7 +226,7 @@ impl Bench {
         self.shard.observe(true);
     }
 
-    /// Moves the clock and fires what is due, as the driver would.
+    /// Advances the clock and fires due timers, as the leader would.
     pub(super) fn pass(&mut self, ms: u64) {
         self.now_ms += ms;
         self.one(Command::TimerFired);
@@ -278,6 +278,6 @@ pub(super) fn receipt(outcome: Outcome) -> Receipt {
 pub(super) fn refusal(outcome: Outcome) -> Refusal {
     match outcome {
         Outcome::Refused(refusal) => refusal,
-        other => panic!("not refused: {other:?}"),
+        other => panic!("not rejected: {other:?}"),
     }
 }

@@ -1,8 +1,7 @@
-//! `TimerFired`: everything that is due at the entry's time.
+//! `TimerFired`: fires the timers that are due at the entry's time.
 //!
-//! Before it: the leader's driver, when shard time reached the earliest timer. After it: the queue.
-//! Guarantees: a timer fires once, however often this is proposed; what is too much for one command
-//! is announced as due again. Leaves to others: waking up in time.
+//! A timer fires once, however often the command is proposed. Timers beyond the per-command limit are announced as due
+//! again.
 
 use crate::entries::outcome::Outcome;
 use crate::shard::{ShardError, Workers};

@@ -1,9 +1,6 @@
-//! Frames along the history of an instance: what its run was after a step, so that a past state can be computed without
-//! the whole history before it.
+//! Frames: periodic snapshots in an instance's history, so that a past state can be computed without a full replay.
 //!
-//! Before it: a turn, and the end of a step's time. After it: `query`, and `replay`, which goes on from a frame.
-//! Guarantees: a frame stands at most so many small steps before any later one, and frames together take a few
-//! hundredths of what history takes. Leaves to others: running steps again.
+//! Larger runs get frames less often, so that frames take only a few percent of the space of history.
 
 use bytes::Bytes;
 
@@ -14,11 +11,12 @@ use crate::shard::Records;
 use crate::shard::state::hot::Instance;
 use crate::store::StateStore;
 
-/// Bytes of a run for which a frame each [`FRAME_EVERY`] steps is little beside the steps, which have some 200 each.
+/// The run size up to which a frame every [`FRAME_EVERY`] steps is small compared with those steps, at about 200 bytes
+/// each.
 const SMALL_BYTES: usize = 3 << 10;
 
 impl Records {
-    /// Keeps what a run is now, where it is time: the larger it is, the more rarely.
+    /// Stores a frame if one is due.
     pub(in crate::shard) fn keep_frame(&mut self, instance: &Instance) {
         let record = &instance.record;
         let is_due = record.step.is_multiple_of(FRAME_EVERY) && self.leaves_to_next();
@@ -37,7 +35,7 @@ impl Records {
         self.put_frame(record, snapshot);
     }
 
-    /// Keeps what a run is before its state is converted, so that it can go back.
+    /// Stores a frame before a migration converts the run's state, so that it can be rolled back.
     pub(in crate::shard) fn keep_unconverted(&mut self, instance: &Instance) {
         let snapshot = instance.run.as_ref().map(|run| run.snapshot());
         if let Some(snapshot) = snapshot.filter(|snapshot| snapshot.len() <= FRAME_BYTES_MAX) {
@@ -57,7 +55,7 @@ impl Records {
     }
 }
 
-/// The oldest step of an instance is forgotten, and with it the frame that only later steps go on from.
+/// Deletes the frame that becomes useless when the oldest step is removed.
 pub(in crate::shard) fn forget_frame(store: &mut dyn StateStore, record: &InstanceRecord) {
     let forgotten = record.history_first;
     let is_last = forgotten == record.step;

@@ -1,9 +1,7 @@
-//! What is kept for people: history by instance and step, messages by id, dead letters, output.
+//! Records history steps, message outcomes, dead letters and output.
 //!
-//! Before it: everything that a shard does with a message. After it: `query`.
-//! Guarantees: one history record and one message record for a turn, whatever the instance's age;
-//! what goes out of a bound goes with everything that points to it.
-//! Leaves to others: showing, joining shards.
+//! A turn writes one history record and one message record, regardless of the instance's age. A record that exceeds a
+//! retention limit is removed together with all references to it.
 
 use bytes::Bytes;
 use transport::{Address, MessageId, Stamp};
@@ -27,11 +25,11 @@ use crate::shard::turns::turn::Given;
 use crate::shard::{Records, ShardError};
 use crate::store::StateStore;
 
-/// How often an emitting instance looks for values that are too old.
+/// The number of emitted values between two sweeps for expired output.
 const OUTPUT_SWEEP_EVERY: u64 = 64;
 
 impl Records {
-    /// Adds a turn to history, and points its message there.
+    /// Adds a turn to history, and points its message record to the step.
     pub(crate) fn note_turn(
         &mut self,
         instance: &mut Instance,
@@ -85,7 +83,7 @@ impl Records {
         Ok(())
     }
 
-    /// An end from outside, or what came of an attempt to ask a service, is a step of history in which no script ran.
+    /// Adds a step in which no script ran, such as a kill or a note on a service attempt.
     pub(crate) fn note_without_turn(
         &mut self,
         instance: &mut Instance,
@@ -95,7 +93,7 @@ impl Records {
         self.note_step(instance, given, outcome, Vec::new())
     }
 
-    /// The same, with notes.
+    /// Like [`Records::note_without_turn`], with notes.
     pub(crate) fn note_step(
         &mut self,
         instance: &mut Instance,
@@ -119,7 +117,7 @@ impl Records {
         Ok(())
     }
 
-    /// Tells of a message that no turn tells of.
+    /// Announces a message that caused no turn.
     fn settled(&mut self, stamp: &Stamp, to: &Address, fate: &MessageFate) {
         if self.observed {
             self.actions.push(Action::Settled(SettledNews {
@@ -130,12 +128,12 @@ impl Records {
         }
     }
 
-    /// Records what became of a message.
+    /// Records the outcome of a message.
     pub(crate) fn note_message(&mut self, message: &Message, fate: MessageFate) {
         self.note(&message.stamp, message.from.clone(), &message.to, fate);
     }
 
-    /// Records that a message still waits for a service; since when, and how long that is kept, stays as it was.
+    /// Updates the attempts of a message that waits for a service, without changing the record's time or expiry.
     pub(crate) fn note_still_waiting(
         &mut self,
         message: &Message,
@@ -153,7 +151,7 @@ impl Records {
         Ok(())
     }
 
-    /// Records what became of a message, start or kill.
+    /// Records the outcome of a message, start or kill.
     pub(crate) fn note(
         &mut self,
         stamp: &Stamp,
@@ -190,7 +188,7 @@ impl Records {
         self.note_age(stamp.id);
     }
 
-    /// Keeps the first reply to the client of a message, as long as records of messages are kept.
+    /// Stores the first reply to the client of a message, for as long as message records are retained.
     pub(crate) fn reply_to_client(
         &mut self,
         message: MessageId,
@@ -210,7 +208,7 @@ impl Records {
         Ok(())
     }
 
-    /// What is kept of a message now goes when its time is over.
+    /// Schedules the expiry of a message's records.
     fn note_age(&mut self, id: MessageId) {
         let number = self.meta.messages.next;
         self.meta.messages.next += 1;
@@ -218,8 +216,8 @@ impl Records {
         self.store.put(&keys::message_age(number), age);
     }
 
-    /// Forgets records of messages that are too many or too old: at most so many for each command that a
-    /// burst of old ones never holds one up.
+    /// Removes message records that exceed the count or age limit. Removal by age is bounded per command, so that a
+    /// burst of old records delays nothing.
     pub(crate) fn trim_messages(&mut self) -> Result<(), ShardError> {
         const TRIMMED_BY_AGE: u64 = 64;
         let kept_ms = self.limits.message_ms;
@@ -248,7 +246,7 @@ impl Records {
         Ok(())
     }
 
-    /// Forgets what was recorded of a message at that time, unless more was since.
+    /// Removes the records that a message got at `made_ms`, unless they were overwritten since.
     fn forget_message(&mut self, id: MessageId, made_ms: u64) -> Result<(), ShardError> {
         let key = keys::reply(id);
         if let Some(bytes) = self.store.get(&key)?
@@ -268,14 +266,14 @@ impl Records {
         Ok(())
     }
 
-    /// Keeps a message that cannot be handed over, with why.
+    /// Stores a message as a dead letter.
     pub(crate) fn dead_letter(
         &mut self,
         message: Message,
         cause: Failure,
         step: Option<u64>,
     ) -> Result<(), ShardError> {
-        // Sent again, it is a new one.
+        // A retry counts as a new message.
         let message = Message {
             intent: message.intent.anew(),
             ..message
@@ -291,7 +289,7 @@ impl Records {
             number,
             code: cause.code.clone(),
         };
-        // A message whose turn failed has its record in history already.
+        // A message whose turn failed already has a record in history.
         if step.is_none() {
             self.note_message(&message, fate);
         }
@@ -312,7 +310,7 @@ impl Records {
         Ok(())
     }
 
-    /// Puts a value into the output of a root instance.
+    /// Adds a value to the output of a root instance.
     pub(crate) fn emit(
         &mut self,
         record: &mut InstanceRecord,
@@ -355,7 +353,7 @@ impl Records {
         Ok(())
     }
 
-    /// Forgets values that are too old: twice as many at a time as come in between.
+    /// Removes expired values, up to twice as many as are emitted between two sweeps.
     fn sweep_output(&mut self, record: &mut InstanceRecord) -> Result<(), ShardError> {
         let from = keys::output(record.slot, record.output.first);
         let until = keys::output(record.slot, record.output.next);
@@ -374,13 +372,13 @@ impl Records {
     }
 }
 
-/// Bytes that a step takes whose record has these, with its keys and what points to it, about.
+/// Returns the approximate stored size of a step, including its keys and message record.
 fn step_bytes(record: &Bytes) -> u64 {
     const AROUND: u64 = 96;
     AROUND + record.len() as u64
 }
 
-/// Forgets the oldest step of an instance, and the message record that points to it.
+/// Removes the oldest step of an instance, and the message record that points to it.
 pub(in crate::shard) fn forget_step(
     store: &mut dyn StateStore,
     meta: &mut Meta,

@@ -1,7 +1,6 @@
-//! Messages for the output of another instance: a parent may give its own `outbox` to a child.
+//! Delivers messages to the output of another instance, because a parent may pass its `outbox` to a child.
 //!
-//! Before it: `deliver`. After it: the output of the instance that the address names.
-//! Guarantees: what reaches it is numbered like what the instance itself emits. Leaves to others: following it.
+//! These values are numbered in the same sequence as those that the instance emits itself.
 
 use transport::Address;
 use vm::worker::OUTBOX_PREFIX;
@@ -12,7 +11,7 @@ use crate::record::Failure;
 use crate::shard::{Records, ShardError, Workers};
 
 impl Records {
-    /// The instance whose output an address stands for. Before version 2 such a name was that of a service.
+    /// Returns the instance whose output the address denotes. Before version 2, such an address denoted a service.
     pub(in crate::shard) fn output_owner(&self, address: &Address) -> Option<Address> {
         let name = address.name().strip_prefix(OUTBOX_PREFIX)?;
         let owner = Address::new(address.namespace().clone(), name, address.key());
@@ -23,7 +22,7 @@ impl Records {
 }
 
 impl Workers {
-    /// Puts a message into the output of an instance.
+    /// Adds a message to the output of an instance.
     pub(in crate::shard) fn deliver_output(
         &mut self,
         owner: &Address,

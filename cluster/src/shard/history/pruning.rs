@@ -1,10 +1,8 @@
-//! Forgets history where a shard keeps more of it than it may: first that of ended runs, in the order in
-//! which their time would be over, then the oldest steps of instances that run.
+//! Prunes history early when a shard exceeds its size limit.
 //!
-//! Before it: `Prune`. After it: the store. Guarantees: one command looks at a bounded part and forgets a
-//! bounded number of steps; what a run is, what it gave and what it emitted stay; an instance that runs
-//! keeps its newest steps. Leaves to others: what history is for (`notes`), the usual end of its time
-//! (`retirement`).
+//! Ended runs go first, in order of expiry, then the oldest steps of running instances. One command scans a bounded
+//! page and removes a bounded number of steps. State, results and output are never pruned, and a running instance
+//! retains its newest steps. `retirement` handles normal expiry.
 
 use bytes::Bytes;
 use transport::Address;
@@ -19,15 +17,15 @@ use crate::shard::state::timers::{self, TimerKind};
 use crate::shard::{Records, ShardError, Workers};
 use crate::store::successor;
 
-/// Timers or instances that one command looks at.
+/// The number of timers or instances that one command scans.
 const PRUNED_PAGE: usize = 512;
-/// Steps that one command forgets, for each row of its page.
+/// The number of steps that one command removes per row of its page.
 const PRUNED_STEPS_PER_ROW: u64 = 4;
 
 impl Workers {
-    /// Goes on with a walk.
+    /// Prunes the next page.
     pub(crate) fn prune(&mut self, prune: &Prune) -> Result<Pruned, ShardError> {
-        // What the commands before it in this entry changed counts too.
+        // Include the changes of earlier commands in this entry.
         self.fold();
         let before = self.outbox.records.meta.pruned_steps;
         let next = match &prune.from {
@@ -43,7 +41,7 @@ impl Workers {
         })
     }
 
-    /// The timers that end the time of ended runs are in the order in which those are to go.
+    /// Prunes ended runs in the order of their retention timers.
     fn prune_ended(&mut self, prune: &Prune, from: &[u8]) -> Result<Option<PruneFrom>, ShardError> {
         let rows = self.outbox.records.page_rows(PRUNED_PAGE);
         let from = from.max(&[keys::TIMER]);
@@ -68,7 +66,7 @@ impl Workers {
         }))
     }
 
-    /// Forgets steps of the runs of an instance that ended until `ended_ms`.
+    /// Prunes steps of the instance's runs that ended by `ended_ms`.
     fn prune_run(
         &mut self,
         prune: &Prune,
@@ -93,7 +91,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Halves the history of instances that run, down to the floor: a walk later, again.
+    /// Halves the history of running instances, down to the floor. Each further pass halves it again.
     fn prune_running(
         &mut self,
         prune: &Prune,

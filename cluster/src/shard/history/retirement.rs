@@ -1,8 +1,7 @@
-//! What an ended run left is kept for a while, and then goes: its history, output and replies, and the instance.
+//! Removes the history, output, replies and record of an ended run when its retention expires.
 //!
-//! Before it: the end of a run, and the timer that it sets. After it: the store.
-//! Guarantees: one job removes a bounded part; of an instance that runs again only the steps of runs go
-//! that ended long enough ago; a daemon that failed stays, with its state. Leaves to others: how long that is (`retention` of the worker, or `ended_ms`).
+//! One job removes a bounded part. If the instance is running again, only the steps of expired runs are removed. A
+//! failed daemon is retained with its state.
 
 mod replies;
 
@@ -16,11 +15,11 @@ use crate::shard::state::queue::Job;
 use crate::shard::state::timers::TimerKind;
 use crate::shard::{Records, ShardError, Workers};
 
-/// Steps and values that one job removes.
+/// The number of steps and values that one job removes.
 const RETIRED_PER_JOB: u64 = 256;
 
 impl Workers {
-    /// Sets the timer of a run that ends now.
+    /// Sets the retention timer of a run that ends now.
     pub(in crate::shard) fn keep_for_a_while(
         &mut self,
         instance: &Instance,
@@ -46,7 +45,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Removes what is left of the runs of an instance that ended until `ended_ms`.
+    /// Removes the data of the instance's runs that ended by `ended_ms`.
     pub(crate) fn retire(&mut self, address: &Address, ended_ms: u64) -> Result<(), ShardError> {
         let Some((place, mut instance)) = self.take(address)? else {
             return Ok(());
@@ -98,7 +97,7 @@ impl Workers {
 }
 
 impl Records {
-    /// Removes the oldest output if its time is over. `is_last` says that the instance has not run again since.
+    /// Removes the oldest output value if it has expired. `is_last` means that the instance has not run again since.
     fn remove_oldest_output(
         &mut self,
         record: &mut InstanceRecord,
@@ -123,7 +122,7 @@ impl Records {
         Ok(true)
     }
 
-    /// Whether the oldest step belongs to a run before the present or last one, that ended until then.
+    /// Returns whether the oldest step belongs to an earlier run that ended by `ended_ms`.
     pub(in crate::shard) fn oldest_step_ended(
         &self,
         record: &InstanceRecord,

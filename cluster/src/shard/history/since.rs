@@ -1,7 +1,6 @@
-//! Since when limits hold, and since when programs serve names: what past states depend on besides history.
+//! Records when limits and programs take effect, because past states depend on them. Active since semantics version 3.
 //!
-//! Before it: `Configure`, `Follow` and `Activate`. After it: `query::since`.
-//! Guarantees: what was in force at a time can be told from version 3 on. Leaves to others: forgetting; there are few.
+//! The records are few and are never removed.
 
 use transport::Address;
 
@@ -10,7 +9,7 @@ use crate::message::ProgramId;
 use crate::shard::Records;
 
 impl Records {
-    /// Notes the limits of turns that hold from now on.
+    /// Records the turn limits that apply from now on.
     pub(crate) fn note_limits(&mut self) {
         if vm::semantics::timestamps_history(self.semantics) {
             let record = keys::encode_record(&self.limits.turn);
@@ -18,7 +17,7 @@ impl Records {
         }
     }
 
-    /// Notes which program serves a name from now on.
+    /// Records the program that serves a name from now on.
     pub(crate) fn note_serving(&mut self, name: &Address, program: Option<ProgramId>) {
         if vm::semantics::timestamps_history(self.semantics) {
             let at = self.tick();

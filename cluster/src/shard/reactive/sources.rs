@@ -1,9 +1,7 @@
-//! Who reads what of which instance, and what was told last.
+//! The source side of subscriptions: tracks the readers of each instance and publishes changes to them.
 //!
-//! Before it: subscriptions of readers, and turns, which change what can be read. After it: what is told,
-//! as messages to the readers. Guarantees: a reader is told what it reads when it subscribes and then
-//! only what differs; what a turn costs depends on the readers of its own instance; an address need not
-//! have an instance to be read. Leaves to others: what is said (`engine`), routing (`subscriptions`).
+//! A reader receives the current value when it subscribes, and afterwards only changes. The cost of a turn depends only
+//! on the readers of its own instance. An address can be read before its instance exists.
 
 use std::collections::BTreeMap;
 
@@ -23,20 +21,20 @@ use crate::shard::state::hot::Instance;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 use crate::store::{StateRead, StateStore};
 
-/// All that is read of the instances of this shard.
+/// All subscriptions to the instances of this shard.
 #[derive(Default)]
 pub(crate) struct Sources {
     all: BTreeMap<Address, BTreeMap<Part, Watched>>,
 }
 
-/// One part of an instance that somebody reads.
+/// A part of an instance that has readers.
 struct Watched {
     record: WatchedRecord,
-    /// Numbers of the readers.
+    /// The number of each reader.
     readers: BTreeMap<(Address, CallId), u64>,
 }
 
-/// What can be read, and the step that made it.
+/// A value for readers, and the step that produced it.
 pub(crate) struct Said {
     pub body: Body,
     pub version: u64,
@@ -65,18 +63,18 @@ impl Sources {
         Ok(sources)
     }
 
-    /// Whether somebody reads something of an address.
+    /// Returns whether any part of the address has a reader.
     pub(crate) fn is_read(&self, source: &Address) -> bool {
         self.all.contains_key(source)
     }
 
-    /// What a part was asked for with, where somebody reads it.
+    /// Returns the subscription request of a part that has readers.
     pub(crate) fn request(&self, source: &Address, part: &Part) -> Option<&Body> {
         let watched = self.all.get(source)?.get(part)?;
         Some(&watched.record.request)
     }
 
-    /// The instances of a name of which somebody reads the result.
+    /// Returns the instances of a name whose results have readers.
     pub(crate) fn results_of(&self, name: &Address) -> Vec<Address> {
         let named = self.all.range(name.clone()..).take_while(|(source, _)| {
             source.namespace() == name.namespace() && source.name() == name.name()
@@ -85,7 +83,7 @@ impl Sources {
         results.map(|(source, _)| source.clone()).collect()
     }
 
-    /// Adds a reader. False where it was there already.
+    /// Adds a reader. Returns false if it already exists.
     fn add(
         &mut self,
         store: &mut dyn StateStore,
@@ -123,7 +121,7 @@ impl Sources {
         true
     }
 
-    /// Takes a reader away. True where it was the last of the source.
+    /// Removes a reader. Returns true if it was the source's last one.
     fn remove(
         &mut self,
         store: &mut dyn StateStore,
@@ -162,7 +160,7 @@ impl Sources {
         parts.map_or_else(Vec::new, |parts| parts.keys().cloned().collect())
     }
 
-    /// Whether this is something else than was told last, which it is from now on.
+    /// Records `body` as the last published value, and returns whether it changed.
     fn is_news(
         &mut self,
         store: &mut dyn StateStore,
@@ -230,13 +228,13 @@ fn hash_of(body: &Body) -> [u8; 16] {
     hash
 }
 
-/// An error that is told as a value.
+/// Encodes an error as a value for readers.
 pub(crate) fn error_body(code: &str, message: &str) -> Body {
     Body::from_data(told_error(code, message))
 }
 
 impl Workers {
-    /// Adds a reader and tells it what the part is now.
+    /// Adds a reader and sends it the current value.
     pub(crate) fn add_reader(
         &mut self,
         reader: &ReaderRecord,
@@ -261,7 +259,7 @@ impl Workers {
             &mut self.outbox.records.meta,
         );
         self.sources.add(store, meta, reader, request);
-        // Whoever read it before is told of the same change, if it was not told yet.
+        // Existing readers may not have received this value yet.
         self.tell_part(
             &source,
             &part,
@@ -273,7 +271,7 @@ impl Workers {
         self.outbox.tell(&source, (&to, watch), &said, cause, hops)
     }
 
-    /// Takes a reader away. True where it was the last of its source.
+    /// Removes a reader. Returns true if it was the source's last one.
     pub(crate) fn remove_reader(
         &mut self,
         source: &Address,
@@ -287,7 +285,7 @@ impl Workers {
         self.sources.remove(store, meta, (source, part), reader)
     }
 
-    /// After a turn or an end: tells the readers of an instance what has become of it.
+    /// Publishes an instance's changes to its readers, after a turn or the end of a run.
     pub(crate) fn tell_readers(
         &mut self,
         instance: &Instance,
@@ -303,7 +301,7 @@ impl Workers {
         Ok(())
     }
 
-    /// After the removal of an instance: tells its readers that there is nothing.
+    /// Notifies the readers of a removed instance.
     pub(crate) fn tell_removed(
         &mut self,
         source: &Address,
@@ -347,7 +345,7 @@ impl Workers {
         Ok(())
     }
 
-    /// What can be read of an address now.
+    /// Returns the current value of a part.
     fn said_by(&mut self, source: &Address, part: &Part) -> Result<Said, ShardError> {
         let Some((place, mut instance)) = self.take(source)? else {
             let body = self.outbox.records.absent(source, part);
@@ -375,7 +373,7 @@ impl Workers {
 }
 
 impl Outbox {
-    /// Tells one reader.
+    /// Sends a value to one reader.
     pub(crate) fn tell(
         &mut self,
         source: &Address,
@@ -421,12 +419,12 @@ impl Records {
         }
     }
 
-    /// What is said where there is no instance.
+    /// Returns the value of a part whose instance does not exist.
     fn absent(&self, source: &Address, part: &Part) -> Body {
         match part {
             Part::State(_) => Body::from_data(vm::reactive::told_nothing()),
             Part::Result => {
-                // Since version 2 as elsewhere in the language.
+                // Since version 2 the name is quoted, as in other script errors.
                 let name = match vm::semantics::quotes_source_names(self.semantics) {
                     true => format!("`{}`", source.name()),
                     false => source.name().to_owned(),

@@ -1,9 +1,7 @@
-//! Subscriptions on their way: from a reader to its sources, and what is told on its way back.
+//! Routes subscriptions to their sources and values to their readers, and manages the runs of reactive functions.
 //!
-//! Before it: effects of turns, the run queue, ends of runs. After it: `sources` at the source's shard,
-//! `answers` at the reader's. Guarantees: a run that ends unsubscribes from all that it read; what reaches
-//! a run that is gone is answered with the end of the subscription; a reactive function is begun by its
-//! first reader and ends when it has had none for a while. Leaves to others: what is told.
+//! A run that ends unsubscribes from all its sources. A value for a run that no longer exists is answered with an
+//! unsubscribe. A reactive function starts with its first reader, and ends after a period without readers.
 
 use transport::{Address, Stamp};
 use vm::reactive::{Part, instance_key};
@@ -23,7 +21,7 @@ use crate::shard::state::timers::TimerKind;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
 impl Outbox {
-    /// A turn begins to read something.
+    /// Subscribes a run to a source.
     pub(crate) fn read_source(
         &mut self,
         record: &mut InstanceRecord,
@@ -61,7 +59,7 @@ impl Outbox {
         }))
     }
 
-    /// A turn reads something no more.
+    /// Ends one subscription of a run.
     pub(crate) fn leave_source(
         &mut self,
         record: &mut InstanceRecord,
@@ -78,7 +76,7 @@ impl Outbox {
         }
     }
 
-    /// The run of an instance is over, or begins again: it reads nothing, and waits for no service.
+    /// Releases the subscriptions, open calls and limiter slot of a run that ends or restarts.
     pub(crate) fn leave_sources(&mut self, instance: &mut Instance) -> Result<(), ShardError> {
         self.withdraw_calls(instance)?;
         self.leave_place(&instance.record)?;
@@ -112,7 +110,7 @@ impl Outbox {
         }))
     }
 
-    /// Tells a reader that it cannot read this.
+    /// Sends an error value to a reader whose subscription is invalid.
     fn refuse_reader(&mut self, message: &Message, body: Body) -> Result<(), ShardError> {
         let (Intent::Subscribe(watch), Some(reader)) = (message.intent, &message.from) else {
             return Ok(());
@@ -128,8 +126,7 @@ impl Outbox {
         )
     }
 
-    /// Ends the subscription of a run that is gone, or that reads it no more: then its end may be on the
-    /// way already, which does no harm.
+    /// Unsubscribes a reader that no longer exists or no longer reads the source. A duplicate unsubscribe is harmless.
     fn answer_gone(&mut self, watch: CallId, message: Message) -> Result<(), ShardError> {
         self.records.note_message(&message, MessageFate::Late);
         let Some(source) = message.from else {
@@ -147,7 +144,7 @@ impl Outbox {
         }))
     }
 
-    /// Whether an instance is that of a reactive function.
+    /// Returns whether the instance is a reactive function.
     pub(crate) fn is_reactive(&mut self, instance: &Instance) -> Result<bool, ShardError> {
         let program = self.program_of(instance)?;
         let facts = program.worker(&instance.record.worker);
@@ -156,7 +153,7 @@ impl Outbox {
 }
 
 impl Workers {
-    /// A subscription, its end, or what a source told, at any shard.
+    /// Delivers or forwards a subscribe, an unsubscribe, or a new value.
     pub(crate) fn deliver_reading(&mut self, message: Message) -> Result<(), ShardError> {
         if !self.outbox.records.is_home_of(&message.to) {
             return self.outbox.send(Parcel::Message(message));
@@ -172,7 +169,7 @@ impl Workers {
         }
     }
 
-    /// At the home of a bare name: it means the one instance of a worker without `key`.
+    /// Resolves a bare name, in its home shard, to the single instance of a worker without `key`.
     fn reading_of_name(&mut self, message: Message) -> Result<(), ShardError> {
         let serving = self
             .outbox
@@ -226,7 +223,7 @@ impl Workers {
         let Some(reader) = message.from.clone() else {
             return Ok(());
         };
-        // Who does not know any more what it read names no part.
+        // A reader that has lost its subscription record names no part.
         let request = message.body.data().unwrap_or_default();
         let parts = match Part::requested(&request) {
             Some(part) => vec![part],
@@ -241,7 +238,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Gives a reader what a source told. One that is gone does not want more.
+    /// Delivers a source's value to a reader, or unsubscribes a reader that no longer exists.
     fn take_told(&mut self, watch: CallId, message: Message) -> Result<(), ShardError> {
         let Some((place, instance)) = self.take(&message.to)? else {
             return self.outbox.answer_gone(watch, message);
@@ -249,7 +246,7 @@ impl Workers {
         let record = &instance.record;
         let is_gone = record.status != InstanceStatus::Running || record.run.0 != watch.run;
         let reads = record.sources.iter().any(|read| read.watch == watch.number);
-        // A source that no address could be made of is no record.
+        // A subscription to an invalid address has no record; the reader sends the error to itself.
         let is_own = message.from.as_ref() == Some(&record.address);
         if is_gone || !(reads || is_own) {
             self.hot.put(place, instance);
@@ -258,8 +255,8 @@ impl Workers {
         self.answer_running(place, instance, message)
     }
 
-    /// Begins the run of a reactive function where it does not run in the program that serves its name.
-    /// Does nothing where the name is that of something else.
+    /// Starts a reactive function, unless it already runs in the program that serves its name. Does nothing if the name
+    /// is not a reactive function.
     pub(crate) fn begin_reactive(
         &mut self,
         source: &Address,
@@ -297,12 +294,12 @@ impl Workers {
             watcher: None,
             hops,
         };
-        // The program is held and has the worker: the run begins.
+        // This cannot fail: the program is installed and has the worker.
         let _ = self.start_run(spawn, StartedBy::Message)?;
         Ok(())
     }
 
-    /// Begins the run of an instance again, in another program.
+    /// Restarts an instance in another program.
     fn begin_in(
         &mut self,
         place: Place,
@@ -319,7 +316,7 @@ impl Workers {
         Ok(())
     }
 
-    /// A deploy has given a name to another program: brings what is read of it there.
+    /// Moves a reactive function with readers to the program that a deploy has just activated.
     pub(crate) fn renew_reactive(&mut self, source: &Address) -> Result<(), ShardError> {
         let Some(request) = self.sources.request(source, &Part::Result).cloned() else {
             return Ok(());
@@ -329,7 +326,7 @@ impl Workers {
         self.begin_reactive(source, &arguments, &cause, 0)
     }
 
-    /// Lets a reactive function run for a while without a reader.
+    /// Keeps a reactive function running for `unread_ms` without readers.
     pub(crate) fn hold_reactive(&mut self, source: &Address) -> Result<(), ShardError> {
         let Some((place, mut instance)) = self.take(source)? else {
             return Ok(());
@@ -369,7 +366,7 @@ impl Workers {
         }
     }
 
-    /// A reactive function may have had no reader for long enough.
+    /// Ends a reactive function if it has had no readers for long enough.
     pub(crate) fn end_unread(&mut self, source: &Address) -> Result<(), ShardError> {
         let Some((place, mut instance)) = self.take(source)? else {
             return Ok(());
@@ -388,7 +385,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Takes a job that concerns reactive functions.
+    /// Runs a job for a reactive function.
     pub(crate) fn run_reading(&mut self, job: Job) -> Result<(), ShardError> {
         match job {
             Job::Unread(source) => self.end_unread(&source),
@@ -399,7 +396,7 @@ impl Workers {
 }
 
 impl Records {
-    /// A message to a reactive function.
+    /// Turns a message to a reactive function into a dead letter.
     pub(crate) fn refuse_message(&mut self, message: Message) -> Result<(), ShardError> {
         let what = format!(
             "{} is a reactive function: it takes no messages; read it with `waitForValue`, `get`, or GET /v1/reactive",

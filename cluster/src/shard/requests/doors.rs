@@ -1,8 +1,7 @@
-//! What a shard remembers of the doors: a bounded window of requests for each node.
+//! A bounded window of each gateway's latest requests, with their outcomes.
 //!
-//! Before it: door commands. After it: the same answer for the same sequence number.
-//! Guarantees: a request is applied at most once, however often its door repeats it; one that is
-//! older than the window is told so. Leaves to others: the clients' own idempotency keys.
+//! A request is applied at most once, however often its gateway retries it. A request older than the window is rejected
+//! with an unknown outcome.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,11 +28,11 @@ struct Window {
     sequences: BTreeSet<u64>,
 }
 
-/// What is known of a request.
+/// The result of looking up a request.
 pub(crate) enum Known {
-    /// Nothing: apply it.
+    /// The request is new and must be applied.
     New,
-    /// It was answered.
+    /// The request must be answered with this outcome.
     Answered(Outcome),
 }
 
@@ -79,7 +78,7 @@ impl Doors {
         Ok(Known::New)
     }
 
-    /// Remembers an answer, and forgets what is out of the window by it.
+    /// Stores an outcome, and removes those that fall out of the window.
     pub(crate) fn remember(
         &mut self,
         store: &mut dyn StateStore,
@@ -114,7 +113,7 @@ impl Doors {
 fn too_old() -> Outcome {
     Outcome::Refused(Refusal::new(
         codes::OUTCOME_UNKNOWN,
-        "the request is older than what this shard remembers of its door; whether an earlier \
-         attempt took effect is unknown: look at the instance, then send again",
+        "the request is older than this shard's deduplication window, so an earlier attempt may have taken \
+         effect; check the instance, then send it again",
     ))
 }

@@ -1,8 +1,7 @@
-//! Clients' idempotency keys: the same key and request give the same answer for a day.
+//! Stores the outcomes of requests under their clients' idempotency keys.
 //!
-//! Before it: door commands with a key. After it: the answer that the first of them got.
-//! Guarantees: a key is scoped to a namespace and target; with another request it is refused; it is
-//! kept for `idempotency_ms` of shard time. Leaves to others: hashing requests.
+//! A key is scoped to a namespace and a target, and is retained for `idempotency_ms` of shard time. Reusing it for a
+//! different request is rejected.
 
 use transport::Address;
 
@@ -14,10 +13,10 @@ use crate::record::Meta;
 use crate::shard::{Records, ShardError};
 use crate::store::StateStore;
 
-/// Expired keys that one request sweeps: more than it adds, so that they cannot pile up.
+/// The number of expired keys that one request removes. It is more than a request adds, so they cannot accumulate.
 const SWEPT_PER_REQUEST: usize = 4;
 
-/// What the key of a request is stored under.
+/// Returns the hash under which a key is stored.
 pub(crate) fn scope(target: &Address, key: &str) -> [u8; 32] {
     let mut hasher = blake3::Hasher::new();
     for part in [
@@ -32,7 +31,7 @@ pub(crate) fn scope(target: &Address, key: &str) -> [u8; 32] {
     *hasher.finalize().as_bytes()
 }
 
-/// Remembers an answer.
+/// Stores an outcome.
 pub(crate) fn remember(
     store: &mut dyn StateStore,
     meta: &mut Meta,
@@ -62,7 +61,7 @@ pub(crate) fn remember(
 }
 
 impl Records {
-    /// Remembers something of the shard's own as long as the keys of clients, or longer.
+    /// Stores an internal receipt, which expires `idempotency_ms` after `from_ms`.
     pub(in crate::shard) fn keep_receipt(
         &mut self,
         scope: &[u8; 32],
@@ -80,20 +79,19 @@ impl Records {
     }
 }
 
-/// When the next key expires: lets most requests skip the sweep. Derived from the store, so that it
-/// changes nothing but the number of reads.
+/// A lower bound for the next key expiry, which lets most requests skip the sweep. It affects only the number of reads.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct NextExpiry {
     at_ms: u64,
 }
 
 impl NextExpiry {
-    /// A key that expires at `expires_ms` was remembered.
+    /// Records the expiry time of a new key.
     pub(crate) fn note(&mut self, expires_ms: u64) {
         self.at_ms = self.at_ms.min(expires_ms);
     }
 
-    /// Forgets a few keys whose time is over.
+    /// Removes a few expired keys.
     pub(crate) fn sweep(
         &mut self,
         store: &mut dyn StateStore,

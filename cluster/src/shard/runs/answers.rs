@@ -1,9 +1,7 @@
-//! Hands a reply to the instance whose call waits for it.
+//! Delivers a reply to the instance that made the call.
 //!
-//! Before it: `deliver`, and the end of a rest. After it: `turn`.
-//! Guarantees: a reply passes the mailbox, starts no run, and is given again after the rest when its
-//! turn failed, because the worker is back at its call. Leaves to others: whether the call still waits
-//! (`engine`).
+//! A reply bypasses the mailbox and never starts a run. If its turn fails, the worker is back at its call, so the reply
+//! is delivered again after the backoff.
 
 mod called;
 mod gates;
@@ -22,11 +20,11 @@ use crate::shard::turns::turn::Given;
 use crate::shard::{ShardError, Workers};
 
 impl Workers {
-    /// Gives a reply to the instance that called, or keeps it while that rests.
+    /// Delivers a reply to the caller, or holds it while the caller is paused or backing off.
     pub(crate) fn answer(&mut self, call: CallId, message: Message) -> Result<(), ShardError> {
         let is_of_gate = message.from.as_ref().is_some_and(is_gate);
         if is_of_gate && !self.waits_at_gate(&message.to, call)? {
-            // It has ended while it waited, or was forgotten with its shard.
+            // The run ended while it was queued, or was lost in a recovery of its shard.
             self.outbox
                 .records
                 .note_message(&message, MessageFate::Late);
@@ -40,7 +38,7 @@ impl Workers {
             return self.outbox.records.dead_letter(message, cause, None);
         };
         if instance.record.status != InstanceStatus::Running {
-            // That there is no answer is worth nothing where nobody waits for one. Before version 3 it was a dead letter.
+            // An error reply to an ended run is of no use. Before version 3 it became a dead letter.
             if vm::semantics::reports_missing_replies(self.outbox.records.semantics)
                 && matches!(message.body.data(), Ok(Data::Error(_)))
             {
@@ -86,8 +84,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Gives what a source told to a run that reads it, or keeps it while that rests, in the place of what
-    /// the source told before.
+    /// Delivers a source's value to a reader. While the reader is paused or backing off, only the latest value is held.
     pub(crate) fn answer_running(
         &mut self,
         place: Place,
@@ -113,8 +110,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Gives replies that have waited for the end of a rest. Where a turn before fails, the rest wait
-    /// again.
+    /// Delivers replies that were held during a backoff or pause. If a turn fails, the remaining ones are held again.
     pub(crate) fn answer_again(&mut self, replies: Vec<Message>) -> Result<(), ShardError> {
         for message in replies {
             self.deliver(message)?;
@@ -122,7 +118,7 @@ impl Workers {
         Ok(())
     }
 
-    /// A reply whose turn failed waits for the end of the rest.
+    /// Holds a reply whose turn failed until the backoff ends.
     pub(crate) fn keep_reply(record: &mut InstanceRecord, given: &Given) {
         let address: Address = record.address.clone();
         record.retry_replies.extend(given.as_message(&address));

@@ -1,8 +1,6 @@
-//! What follows from a turn, and the end of runs: completed, failed, killed.
+//! Handles the result of a turn, and ends runs that complete, fail or are killed.
 //!
-//! Before it: `turn`, kills, timers. After it: watchers, the end of timers, the next run where messages wait.
-//! Guarantees: a run that ends leaves no timer behind, and no message that nobody hears of.
-//! Leaves to others: whether a failure ends a run (`failures`), what the next one begins with (`next_run`).
+//! An ended run leaves no timers. Its mailbox messages go to the next run or become dead letters.
 
 use std::sync::Arc;
 
@@ -21,11 +19,11 @@ use crate::shard::turns::scheduled::is_of_clock;
 use crate::shard::turns::turn::Given;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
-/// How long a run works that began anew after failures until these count no more.
+/// How long a restarted run must last before its failure count is reset.
 const SETTLED_MS: u64 = 60_000;
 
 impl Workers {
-    /// Draws the consequences of a turn.
+    /// Updates an instance according to how its turn ended.
     pub(crate) fn after_turn(
         &mut self,
         program: &Arc<dyn Program>,
@@ -59,7 +57,7 @@ impl Workers {
                 self.end_run(instance, InstanceStatus::Completed, Some(&result), None)
             }
             End::KilledSelf => self.end_run(instance, InstanceStatus::Killed, None, None),
-            // No restart applies to what somebody wanted to end.
+            // A cancelled run is never restarted.
             End::Failed(thrown) if thrown.failure.code == vm::CANCELLED => {
                 self.outbox.records.refuse_mailbox(instance)?;
                 self.end_run(instance, InstanceStatus::Killed, None, Some(&thrown))
@@ -71,7 +69,7 @@ impl Workers {
                 self.rest_or_fail(program, instance, given, thrown)
             }
             End::Trapped(thrown) => {
-                // A reply is not a dead letter as long as its call is made good again by a restart.
+                // A reply is no dead letter if a restart will deliver it again.
                 let is_reply = matches!(given.input, TurnInput::Reply { .. });
                 let goes_on = Workers::rest_ms(program, instance, given).is_some()
                     && !self.gives_up(program, instance, &thrown);
@@ -83,7 +81,7 @@ impl Workers {
         }
     }
 
-    /// Ends a run. What it had sent still goes out.
+    /// Ends a run. Messages that it has sent are still delivered.
     pub(crate) fn end_run(
         &mut self,
         instance: &mut Instance,
@@ -157,8 +155,8 @@ impl Workers {
 }
 
 impl Workers {
-    /// Whether failures go on to count although a turn went well: a run that began anew after one comes to the same place
-    /// again, so that only work for longer than a rest shows that it is over.
+    /// Returns whether the failure count survives a successful turn. A run that restarts from the beginning may reach
+    /// the same failure again, so it must first last for `SETTLED_MS`.
     fn is_row_open(&self, program: &Arc<dyn Program>, record: &InstanceRecord) -> bool {
         let records = &self.outbox.records;
         let begins_anew = || {
@@ -173,14 +171,14 @@ impl Workers {
 }
 
 impl Records {
-    /// Makes a dead letter of the message whose turn threw.
+    /// Turns the message whose turn threw into a dead letter.
     pub(in crate::shard) fn reject_input(
         &mut self,
         instance: &Instance,
         given: &Given,
         thrown: &Thrown,
     ) -> Result<(), ShardError> {
-        // What a source told is no message of anybody: whoever reads it again is told again.
+        // A source's value needs no dead letter: a new subscription receives it again.
         let is_told = matches!(given.input, TurnInput::Told { .. });
         let Some(message) = given
             .as_message(&instance.record.address)
@@ -192,7 +190,8 @@ impl Records {
         self.dead_letter(Message { hops: 0, ..message }, thrown.failure.clone(), step)
     }
 
-    /// What waits for a cancelled run begins no other one: that would do again what was undone.
+    /// Turns the mailbox of a cancelled run into dead letters, because a new run would redo the work that was just
+    /// undone.
     pub(in crate::shard) fn refuse_mailbox(
         &mut self,
         instance: &mut Instance,
@@ -205,7 +204,8 @@ impl Records {
         Ok(())
     }
 
-    /// What waits for a run that ends. Messages wait on for the next run, replies are for this one alone.
+    /// Turns the held replies of an ended run into dead letters. Since version 2, mailbox messages remain for the next
+    /// run.
     fn leave_mailbox(
         &mut self,
         instance: &mut Instance,
@@ -241,7 +241,7 @@ impl Outbox {
         };
         let call = self.records.take_caller(record.slot)?;
         if call.is_some() {
-            // The next run is none that somebody called.
+            // The instance's next run is not part of this call.
             record.watcher = None;
         }
         let origin = self.records.run_origin(record.run_number);
@@ -249,16 +249,16 @@ impl Outbox {
         let time = self.records.tick();
         let id = MessageId::derived(record.cause.root, &last, time);
         let stamp = record.cause.caused(id, time);
-        // A result that is too large to travel must not keep the notice from arriving.
+        // An oversized result must not prevent the notice from arriving.
         let fits = |result: &&Body| result.bytes().len() <= BODY_BYTES_MAX / 2;
-        // Before version 2 it heard of a value only that there was an error.
+        // Before version 2 the watcher did not receive the thrown value.
         let with_value = vm::semantics::notifies_parent_of_failure_value(self.records.semantics);
         let body = match call {
             None => {
                 let error = error.map(|thrown| exit::error(thrown, with_value));
                 exit::notice(&record.address, status, result.filter(fits), error)
             }
-            // A schedule waits for the end alone.
+            // A schedule needs only the end, not the result.
             Some(call) if is_of_clock(call) => Body::default(),
             Some(_) if status == InstanceStatus::Completed => exit::reply(result),
             Some(_) => exit::refusal(&record.address, error),

@@ -1,9 +1,7 @@
-//! Failures of instances that go on: which message is passed over, which instance rests, and when it is too often.
+//! Decides how an instance continues after a failure: with the next message, after a backoff, or not at all.
 //!
-//! Before it: `turn`. After it: the next message, a rest and another try, or the end of the run (`ends`).
-//! Guarantees: an instance that goes on has the state that it had before the failing turn; no message whose turn
-//! threw ends a run that goes on at its wait.
-//! Leaves to others: what `restart` says (`engine`), what a run leaves to the next one (`next_run`).
+//! An instance that continues has the state from before the failed turn. A message whose turn threw never ends a run
+//! that restarts at its wait.
 
 use std::sync::Arc;
 
@@ -21,8 +19,8 @@ use crate::shard::turns::turn::Given;
 use crate::shard::{Records, ShardError, Workers};
 
 impl Workers {
-    /// Lets an instance go on after a turn that threw, or ends its run. A message is a dead letter then: trying it again
-    /// would fail again, so an instance that goes on at its wait takes the next one at once.
+    /// Continues or ends a run after a turn threw. A message that threw would throw again, so it is a dead letter, and
+    /// an instance that restarts at its wait processes the next one immediately.
     pub(in crate::shard) fn go_on_after_throw(
         &mut self,
         program: &Arc<dyn Program>,
@@ -50,7 +48,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Lets an instance rest, with the timer or reply that it is to try again. `attempts` failures in a row end its run.
+    /// Starts a backoff and holds the timer or reply to retry, or ends the run after `attempts` consecutive failures.
     pub(in crate::shard) fn rest_or_fail(
         &mut self,
         program: &Arc<dyn Program>,
@@ -75,7 +73,7 @@ impl Workers {
         match given.input {
             TurnInput::Timer { timer } => record.retry_timers.push(timer),
             TurnInput::Reply { .. } | TurnInput::Told { .. } => Workers::keep_reply(record, given),
-            // The new beginning does not meet that message again: this is no row of failures.
+            // The new run does not receive this message again, so the failure does not count as consecutive.
             TurnInput::Message { .. } if begins_anew => record.failures = 0,
             _ => {}
         }
@@ -92,7 +90,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Whether the script says that the run is over after this error.
+    /// Returns whether the worker's `restart` option excludes this error.
     pub(in crate::shard) fn gives_up(
         &self,
         program: &Arc<dyn Program>,
@@ -103,13 +101,13 @@ impl Workers {
         program.gives_up(&instance.record.worker, thrown, limits)
     }
 
-    /// The rest of an instance that has failed on an input; none where it stays failed.
+    /// Returns the backoff after a failure on this input, or `None` if the instance stays failed.
     pub(in crate::shard) fn rest_ms(
         program: &Arc<dyn Program>,
         instance: &Instance,
         given: &Given,
     ) -> Option<u64> {
-        // A run that fails at its start has no wait to go back to.
+        // A run that fails at its start has no wait to return to.
         if matches!(
             given.input,
             TurnInput::Start { .. } | TurnInput::Restart { .. }
@@ -120,14 +118,14 @@ impl Workers {
         program.rest_after_ms(&record.worker, record.failures + 1)
     }
 
-    /// Lets an instance go on after its rest.
+    /// Continues an instance after its backoff.
     pub(crate) fn rested(&mut self, address: &Address) -> Result<(), ShardError> {
         let Some((place, mut instance)) = self.take(address)? else {
             return Ok(());
         };
         let due = instance.record.rests_until_ms;
         let running = instance.record.status == InstanceStatus::Running;
-        // A pause outlasts a rest; whoever ends it asks again.
+        // A pause outlasts a backoff; resuming calls this function again.
         let rests_on =
             due.is_none_or(|due| due > self.outbox.records.now_ms) || instance.record.is_paused;
         if !running || rests_on {
@@ -152,15 +150,14 @@ impl Workers {
             let stamp = self.outbox.records.own_stamp(Some(&instance.record.cause));
             instance.record.retry_replies = replies;
             self.hot.put(place, instance);
-            // That the program has the worker was checked just now.
+            // This cannot fail: the program was just checked to have the worker.
             return self.restart(address, stamp).map(drop);
         }
         self.release(place, instance, timers)?;
         self.answer_again(replies)
     }
 
-    /// Lets an instance go on that was told to hold still: with its timers that came due, its replies, its
-    /// mailbox.
+    /// Resumes an instance by delivering its held replies and timers, and then its mailbox.
     pub(in crate::shard) fn go_on(
         &mut self,
         place: Place,
@@ -177,7 +174,7 @@ impl Workers {
         let timers = std::mem::take(&mut instance.record.retry_timers);
         let replies = std::mem::take(&mut instance.record.retry_replies);
         self.outbox.load_run(&mut instance)?;
-        // An answer that came in time is worth more than the end of that time. Before version 3 the timers came first.
+        // A reply that arrived in time takes precedence over its timeout. Before version 3 the timers came first.
         if !vm::semantics::retries_replies_before_timers(self.outbox.records.semantics) {
             self.release(place, instance, timers)?;
             return self.answer_again(replies);
@@ -206,7 +203,7 @@ impl Workers {
         Ok(())
     }
 
-    /// A new run with the configuration of the old, in a program that has its worker; its mailbox stays.
+    /// Starts a new run with the same configuration and mailbox. `program` must have the instance's worker.
     pub(crate) fn begin_again(
         &mut self,
         place: Place,
@@ -225,7 +222,7 @@ impl Workers {
         instance.record.status = InstanceStatus::Failed;
         *instance.run = None;
         self.hot.put(place, instance);
-        // The program is held, so the run begins; that its worker is there was checked before.
+        // This cannot fail: the program is installed and has the worker.
         let _ = self.start_run(spawn, StartedBy::Message)?;
         if let Some((place, mut instance)) = self.take(&address)? {
             if instance.record.status == InstanceStatus::Running {
@@ -238,8 +235,8 @@ impl Workers {
 }
 
 impl Records {
-    /// Whether a run failed because its service, or its child, said an error that does not pass: it would fail on the same
-    /// answer again. Before version 3 it did.
+    /// Returns whether the run failed on a non-retryable error from a service or child, so that a retry would fail
+    /// again. Before version 3 it was retried anyway.
     fn is_refused_for_good(&self, given: &Given, thrown: &Thrown) -> bool {
         let passing = thrown
             .value

@@ -1,8 +1,7 @@
-//! Messages that begin a run: for an instance that never was, or whose run has ended.
+//! Starts a run for a message to an instance that does not exist or has ended.
 //!
-//! Before it: `deliver`, and the end of a run in whose mailbox messages wait. After it: `runs`, and the turn.
-//! Guarantees: what becomes of a message does not depend on whether it came before or after the end of a run;
-//! those that wait begin the next run in order. Leaves to others: what a run begins with.
+//! A message has the same outcome whether it arrived before or after the end of the previous run. Mailbox messages
+//! reach the next run in order.
 
 use vm::Intent;
 
@@ -17,7 +16,7 @@ use crate::shard::turns::deliver::is_made;
 use crate::shard::turns::turn::Given;
 use crate::shard::{Records, ShardError, Workers};
 
-/// What counts of the last run of an instance for a message that comes after it.
+/// The facts about an instance's last run that decide whether a message starts another.
 struct Last {
     status: InstanceStatus,
     program: ProgramId,
@@ -26,7 +25,7 @@ struct Last {
     step: u64,
 }
 
-/// Whether a call asks again a worker without a key, which has ended without a reply: that is a run of its own.
+/// Returns whether the message retries a call to a keyless worker that ended without a reply. The retry gets a new run.
 fn is_asked_anew(message: &Message) -> bool {
     let call = message.intent.asks();
     is_made(&message.to) && call.is_some_and(vm::CallId::asks_again)
@@ -45,7 +44,7 @@ impl Last {
 }
 
 impl Workers {
-    /// A message to an instance whose run has ended. Those that wait already come before it.
+    /// Delivers a message to an ended instance, behind any messages in its mailbox.
     pub(in crate::shard) fn deliver_ended(
         &mut self,
         place: Place,
@@ -60,7 +59,7 @@ impl Workers {
         self.begin_after(&last, message, None)
     }
 
-    /// Gives the oldest message that waits for an instance whose run has ended what it would get if it came now.
+    /// Handles the oldest mailbox message of an ended instance as if it had just arrived.
     pub(in crate::shard) fn wake_ended(
         &mut self,
         place: Place,
@@ -86,8 +85,8 @@ impl Workers {
         Ok(())
     }
 
-    /// Lets a message begin the run after the last one, where the worker says so. `number` is its place in the
-    /// mailbox, where it waited there.
+    /// Starts the next run for a message, if the worker allows it. `number` is its mailbox position, if it came from
+    /// there.
     fn begin_after(
         &mut self,
         last: &Last,
@@ -99,7 +98,7 @@ impl Workers {
                 let records = &mut self.outbox.records;
                 return records.refuse_new_run(message, last.status.as_str());
             }
-            // It would begin run after run that does not take it.
+            // The message already started a run that did not accept it, and would do so forever.
             Intent::Began(_) => {
                 let cause = left_in_mailbox(&message.to, last.status.as_str());
                 return self.outbox.records.dead_letter(message, cause, None);
@@ -108,7 +107,7 @@ impl Workers {
         }
         if self.is_from_killed_run(last, &message)? {
             let what = format!(
-                "{} was killed or cancelled, and a message that it had sent to itself starts no new run",
+                "{} was killed or cancelled, and a message that it sent to itself does not start a new run",
                 message.to
             );
             let cause = Failure::new(codes::KILLED, what);
@@ -147,8 +146,8 @@ impl Workers {
         }
     }
 
-    /// Whether a run that was ended from outside had sent this message to itself. Since version 4 that starts no run,
-    /// or no kill could end a loop. A retried dead letter has no hops, and does start one.
+    /// Returns whether a run sent this message to itself before it was killed from outside. Since version 4 such a
+    /// message starts no run, or a kill could never end a loop. A retried dead letter has no hops, and does start one.
     fn is_from_killed_run(&self, last: &Last, message: &Message) -> Result<bool, ShardError> {
         let records = &self.outbox.records;
         let is_own = message.from.as_ref() == Some(&message.to) && message.hops > 0;
@@ -170,7 +169,7 @@ impl Workers {
         })
     }
 
-    /// A message to an instance that never was.
+    /// Delivers a message to an instance that does not exist.
     pub(in crate::shard) fn deliver_first(&mut self, message: Message) -> Result<(), ShardError> {
         if message.intent == Intent::Existing {
             return self.outbox.records.refuse_new_run(message, "not there");
@@ -250,7 +249,7 @@ impl Workers {
         }
     }
 
-    /// Gives a new run the message that began it out of the mailbox, or puts it back in front.
+    /// Delivers the mailbox message that started a run, or returns it to the front of the mailbox.
     fn deliver_oldest(
         &mut self,
         place: Place,
@@ -275,12 +274,12 @@ impl Workers {
 }
 
 impl Records {
-    /// Before version 2 a daemon whose restarts were used up stayed failed until somebody started or deployed it.
+    /// Before version 2, a daemon that had exhausted its restarts stayed failed until it was started or deployed again.
     fn has_given_up(&self, last: &Last, facts: &WorkerFacts) -> bool {
         last.status == InstanceStatus::Failed && facts.restarts && !self.leaves_to_next()
     }
 
-    /// Before version 3 a message that no run took began one after the other.
+    /// Marks a message that started a run. Before version 3, a message that no run accepted kept starting new ones.
     fn begins_once(&self, intent: Intent) -> Intent {
         match vm::semantics::starts_one_run_per_message(self.semantics) {
             true => intent.having_begun(),
@@ -288,7 +287,7 @@ impl Records {
         }
     }
 
-    /// A message that is meant for a run that there is, and there is none: its client is told, or it is a dead letter.
+    /// Rejects or dead-letters a message that requires a running instance.
     fn refuse_new_run(&mut self, message: Message, status: &str) -> Result<(), ShardError> {
         let what = format!(
             "{} is {status}, and the message is to start no run",
@@ -309,7 +308,7 @@ impl Records {
     }
 }
 
-/// Why a message is not taken after the end of a run.
+/// Returns the error for a message that does not restart an ended instance.
 fn not_started(message: &Message, status: InstanceStatus, has_waited: bool) -> Failure {
     let (to, status) = (&message.to, status.as_str());
     match has_waited {
@@ -321,7 +320,7 @@ fn not_started(message: &Message, status: InstanceStatus, has_waited: bool) -> F
     }
 }
 
-/// Why a message is a dead letter that an ended run had not taken yet.
+/// Returns the error for a message that was still in the mailbox when the run ended.
 pub(in crate::shard) fn left_in_mailbox(to: &transport::Address, status: &str) -> Failure {
     let what = format!("{to} was {status} while the message waited in its mailbox");
     Failure::new(codes::MAILBOX_LEFT, what)

@@ -1,8 +1,4 @@
-//! What a run begins with, as records: of its instance, of its first input, of another run after it.
-//!
-//! Before it: `runs`, `failures`, `next_run`. After it: the first turn.
-//! Guarantees: an instance keeps its slot, history, mailbox and output over all its runs.
-//! Leaves to others: when a run begins.
+//! Builds the records of a new run. An instance keeps its slot, history, mailbox and output across runs.
 
 use transport::{RunId, Stamp};
 
@@ -11,7 +7,7 @@ use crate::record::{InstanceRecord, InstanceStatus, Mailbox, Span, TurnInput};
 use crate::shard::Records;
 use crate::shard::runs::next_run::Left;
 
-/// The spawn of another run of an instance, with what belongs to the last one.
+/// Builds the spawn for an instance's next run from its last one.
 pub(in crate::shard) fn spawn_again(
     record: &InstanceRecord,
     program: ProgramId,
@@ -29,7 +25,7 @@ pub(in crate::shard) fn spawn_again(
     }
 }
 
-/// The input of a run's first turn.
+/// Builds the input of a run's first turn.
 pub(in crate::shard) fn first_input(spawn: &Spawn, left: Option<&mut Left>) -> TurnInput {
     let (program, worker) = (spawn.program, spawn.worker.clone());
     let (config, outbox) = (spawn.config.clone(), spawn.outbox.clone());
@@ -93,7 +89,7 @@ impl Records {
         }
     }
 
-    /// The record of an ended instance for its next run: what belongs to the instance stays.
+    /// Resets the record of an ended instance for its next run.
     pub(in crate::shard) fn renew(
         &self,
         record: &mut InstanceRecord,

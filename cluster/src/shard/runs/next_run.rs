@@ -1,9 +1,6 @@
-//! What a run leaves to the next one of its instance: the state of a daemon that failed, or of an instance that
-//! is restarted.
+//! Carries state over to the next run of an instance, after a daemon failed or on a restart.
 //!
-//! Before it: `runs`, the end of a rest, `Restart`. After it: the new run's first turn, which has that state.
-//! Guarantees: state is not lost by a failure: where the new run fails at its start, what the old one left stays.
-//! Leaves to others: which block takes which state (`engine`), messages that wait (`first_messages`).
+//! A failure never loses that state: if the new run fails at its start, the previous run's state is retained.
 
 use bytes::Bytes;
 use transport::{Address, Stamp};
@@ -29,15 +26,15 @@ pub(in crate::shard) struct Left {
 }
 
 impl Records {
-    /// Whether a run leaves anything to the next: since version 2 of what a log means.
+    /// Returns whether state and queued messages carry over to the next run, as they do since semantics version 2.
     pub(crate) fn leaves_to_next(&self) -> bool {
         vm::semantics::continues_in_next_run(self.semantics)
     }
 }
 
 impl Outbox {
-    /// What an ended run leaves to the one that `spawn` begins, with its configuration and outbox where the spawn
-    /// has none of its own.
+    /// Returns the state that an ended run passes to `spawn`, and fills in the spawn's missing configuration and
+    /// outbox.
     pub(in crate::shard) fn left_by(
         &mut self,
         instance: &Instance,
@@ -47,7 +44,7 @@ impl Outbox {
     ) -> Result<Option<Left>, ShardError> {
         let record = &instance.record;
         let failed = record.status == InstanceStatus::Failed && facts.outlives_failures();
-        // Before version 3 nothing brought back the state of a run that was killed or cancelled.
+        // Before version 3 the state of a killed or cancelled run was never restored.
         let is_over = record.status == InstanceStatus::Killed
             && !vm::semantics::restarts_killed_runs_with_state(self.records.semantics);
         let goes_on = started_by == StartedBy::Restart && !is_over;
@@ -72,7 +69,7 @@ impl Outbox {
         }))
     }
 
-    /// Whether an ended instance keeps state for its next run.
+    /// Returns whether an ended instance retains state for its next run.
     pub(in crate::shard) fn keeps_state(
         &mut self,
         instance: &Instance,
@@ -94,8 +91,8 @@ impl Outbox {
         Ok(run.is_ok_and(|run| !run.kept_states().is_empty()))
     }
 
-    /// Whether a daemon that has rested after a failure goes on in another program: its name was given to one
-    /// that may not have the fault.
+    /// Returns whether a daemon that has finished its backoff should restart in a newly deployed program, which may fix
+    /// the failure.
     pub(in crate::shard) fn is_mended(
         &mut self,
         record: &InstanceRecord,
@@ -108,8 +105,8 @@ impl Outbox {
         Ok(next.is_ok_and(|next| next != record.program))
     }
 
-    /// The program of the next run, or why it cannot begin: its name may be that of a reactive function now. A child
-    /// has the program of its parent.
+    /// Returns the program for the next run. A child keeps its parent's program. Fails if the name is now a reactive
+    /// function.
     fn next_program(
         &mut self,
         record: &InstanceRecord,
@@ -135,7 +132,7 @@ impl Outbox {
 }
 
 impl Workers {
-    /// A run that failed at its start had no state yet: its instance goes back to what the last one left.
+    /// Restores the previous run's state if the new run failed at its start.
     pub(in crate::shard) fn leave_again(
         &mut self,
         address: &Address,
@@ -159,8 +156,8 @@ impl Workers {
         Ok(())
     }
 
-    /// Begins a new run in place of the last one, in the program that serves the name now, with configuration,
-    /// state and mailbox. What the last one waited for is given up.
+    /// Replaces the run with a new one in the program that now serves the name. Configuration, state and mailbox carry
+    /// over; the old run's waits are abandoned.
     pub(crate) fn restart(
         &mut self,
         address: &Address,
@@ -193,7 +190,7 @@ impl Workers {
         Ok(started)
     }
 
-    /// As [`Shard::keeps_state`], by the address of the instance.
+    /// Like [`Outbox::keeps_state`], by address.
     pub(crate) fn keeps_state_of(&mut self, address: &Address) -> Result<bool, ShardError> {
         let Some((place, instance)) = self.take(address)? else {
             return Ok(false);

@@ -1,9 +1,7 @@
-//! Programs and names as this shard knows them.
+//! The programs installed in a shard, and the names that they serve.
 //!
-//! Before it: `Install` and `Activate`. After it: runs, which keep the program they began with.
-//! Guarantees: a program that was installed stays, in memory as long as it is asked for; names change only
-//! by activations in order.
-//! Leaves to others: verifying and executing (`engine`).
+//! An installed program stays in the store, and is cached in memory while it is in use. Names change only through
+//! activations, in order.
 
 mod migrations;
 
@@ -19,16 +17,15 @@ use crate::record::{NameRecord, Tick};
 use crate::shard::ShardError;
 use crate::store::{StateRead, StateStore};
 
-/// What serves a name.
+/// The program and worker that serve a name.
 type Serving = (ProgramId, Arc<dyn Program>, WorkerFacts);
 
-/// Programs beyond which those that nobody asked for lately are forgotten, and read again when they are
-/// needed. A cache: nothing but speed depends on it.
+/// The number of cached programs above which unused ones are evicted. It affects only speed.
 const LOADED: usize = 64;
 
 struct Loaded {
     program: Arc<dyn Program>,
-    /// Whether it was asked for since programs were last forgotten.
+    /// Whether the program was used since the last eviction.
     used: bool,
 }
 
@@ -60,7 +57,7 @@ impl Programs {
         Ok(programs)
     }
 
-    /// Verifies a program and holds it.
+    /// Verifies and stores a program.
     pub(crate) fn install(
         &mut self,
         store: &mut dyn StateStore,
@@ -73,7 +70,7 @@ impl Programs {
         Ok(id)
     }
 
-    /// A program that was installed.
+    /// Returns an installed program.
     pub(crate) fn get(
         &mut self,
         store: &dyn StateRead,
@@ -104,19 +101,19 @@ impl Programs {
         self.loaded.insert(id, Loaded { program, used });
     }
 
-    /// How many are decoded.
+    /// Returns the number of cached programs.
     #[cfg(test)]
     pub(crate) fn loaded(&self) -> usize {
         self.loaded.len()
     }
 
-    /// The program that serves the name of an address.
+    /// Returns the program that serves the name of an address.
     pub(crate) fn active(&self, address: &Address) -> Option<ProgramId> {
         let names = self.names.get(address.namespace())?;
         names.get(address.name())?.program
     }
 
-    /// The names that programs serve.
+    /// Returns all deployed names.
     pub(crate) fn active_names(&self) -> impl Iterator<Item = (&Namespace, &String)> {
         let all = self.names.iter();
         all.flat_map(|(namespace, names)| {
@@ -125,14 +122,14 @@ impl Programs {
         })
     }
 
-    /// Whether a worker served the name of an address, and none does now.
+    /// Returns whether the name of an address was deployed and later undeployed.
     pub(crate) fn is_taken_away(&self, address: &Address) -> bool {
         let names = self.names.get(address.namespace());
         let record = names.and_then(|names| names.get(address.name()));
         record.is_some_and(|record| record.program.is_none())
     }
 
-    /// The program and worker that serve the name of an address.
+    /// Returns the program and worker that serve the name of an address.
     pub(crate) fn serving(
         &mut self,
         store: &dyn StateRead,
@@ -148,13 +145,13 @@ impl Programs {
         Ok(facts.map(|facts| (id, program, facts)))
     }
 
-    /// The timer of the schedule of a name.
+    /// Returns the timer of a name's schedule.
     pub(crate) fn tick(&self, address: &Address) -> Option<Tick> {
         let names = self.names.get(address.namespace())?;
         names.get(address.name())?.tick
     }
 
-    /// Notes the timer of the schedule of a name.
+    /// Stores the timer of a name's schedule.
     pub(crate) fn set_tick(
         &mut self,
         store: &mut dyn StateStore,
@@ -173,7 +170,7 @@ impl Programs {
         );
     }
 
-    /// Gives a name to a program, or takes it away. False where a later activation was applied.
+    /// Assigns a name to a program, or undeploys it. Returns false if a later activation was already applied.
     pub(crate) fn rename(
         &mut self,
         store: &mut dyn StateStore,
@@ -196,7 +193,7 @@ impl Programs {
         true
     }
 
-    /// What the state's hash sees of the names. Programs are named by their content.
+    /// Adds the names to the state hash. Programs need no hashing, because their ids are content hashes.
     pub(crate) fn hash(&self, hasher: &mut blake3::Hasher) {
         hasher.update(&keys::encode_record(&self.names));
     }

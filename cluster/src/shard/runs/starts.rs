@@ -1,8 +1,4 @@
-//! The beginning of runs: spawned, started, or begun by a message.
-//!
-//! Before it: `deliver`, spawns, the door's starts, activation. After it: the run's first turn.
-//! Guarantees: a run keeps the program it began with; an instance keeps its slot over all its runs.
-//! Leaves to others: ends and restarts, what a record begins with (`new_records`).
+//! Starts runs for spawns, client requests, messages, daemons and schedules.
 
 use std::sync::Arc;
 
@@ -21,20 +17,19 @@ use crate::shard::state::queue::Job;
 use crate::shard::turns::turn::Given;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
-/// What begins a run.
+/// The cause of a new run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum StartedBy {
-    /// A message, or the end of a rest: the spawn has its stamp.
+    /// A message or the end of a backoff. The spawn carries that input's stamp.
     Message,
-    /// A start with a stamp of its own.
+    /// A start with its own stamp.
     Start,
-    /// As `Start`, where the run is to go on with the state of the last one.
+    /// Like `Start`, but the run inherits the state of the previous one.
     Restart,
-    /// As `Start`, by a parent whose call waits for the end.
+    /// Like `Start`, by a parent whose call waits for the result.
     Call(CallId),
 }
 
-/// A run that is to begin.
 struct Beginning {
     spawn: Spawn,
     started_by: StartedBy,
@@ -42,13 +37,13 @@ struct Beginning {
 }
 
 impl Outbox {
-    /// Queues the start of a run that nobody asked for: of a daemon, or by a schedule.
+    /// Queues the start of a daemon or a scheduled run.
     pub(crate) fn start_root(&mut self, child: Address, program: ProgramId) {
         let spawn = self.root(child, program);
         self.push(Job::Parcel(Parcel::Spawn(spawn)));
     }
 
-    /// The start of a run that nobody asked for.
+    /// Builds the spawn for a run that the shard starts on its own.
     pub(in crate::shard) fn root(&mut self, child: Address, program: ProgramId) -> Spawn {
         let worker = child.name().to_owned();
         Spawn {
@@ -63,7 +58,7 @@ impl Outbox {
         }
     }
 
-    /// A program, or that the shard lacks it.
+    /// Returns an installed program, or a failure if it is missing.
     pub(in crate::shard) fn held(
         &mut self,
         id: ProgramId,
@@ -80,7 +75,7 @@ impl Outbox {
 }
 
 impl Workers {
-    /// A spawn from a parent, or a start that its home sent on.
+    /// Handles a spawn from a parent, or a start that a home shard forwarded.
     pub(crate) fn spawn(&mut self, spawn: Spawn) -> Result<(), ShardError> {
         if !self.outbox.records.is_home_of(&spawn.child) {
             return self.outbox.send(crate::message::Parcel::Spawn(spawn));
@@ -103,7 +98,7 @@ impl Workers {
         }
     }
 
-    /// Begins a run and lets it take its first turn.
+    /// Starts a run and executes its first turn.
     pub(crate) fn start_run(
         &mut self,
         mut spawn: Spawn,
@@ -190,7 +185,7 @@ impl Workers {
         }
     }
 
-    /// An instance with a run that has not started.
+    /// Creates the instance, or resets its record, with a run that has not started yet.
     fn new_run(
         &mut self,
         spawn: Spawn,
@@ -223,7 +218,7 @@ impl Workers {
 }
 
 impl Records {
-    /// The stamp of something that the shard itself makes happen.
+    /// Creates a stamp for a message that the shard generates itself.
     pub(crate) fn own_stamp(&mut self, cause: Option<&Stamp>) -> Stamp {
         self.meta.made += 1;
         let origin = self.run_origin(0).message(self.meta.made, 0);
@@ -240,7 +235,7 @@ impl Records {
         }
     }
 
-    /// A start that found its instance running.
+    /// Records a start whose instance was already running.
     fn note_start(&mut self, spawn: &Spawn) {
         let fate = MessageFate::Started { step: None };
         self.note(&spawn.stamp, None, &spawn.child, fate);

@@ -17,8 +17,8 @@ impl Records {
         vm::semantics::tracks_sagas(self.semantics)
     }
 
-    /// Whether a run whose turn was rolled back has to undo its sagas before it fails. If the turn ends the run without
-    /// undoing them, this adds what is left in doubt to its remarks.
+    /// Returns whether a run whose turn was rolled back must undo its sagas before it fails. If the turn ends the run
+    /// without undoing them, adds the unresolved steps to its remarks.
     pub(in crate::shard) fn prepare_end(
         &self,
         instance: &Instance,
@@ -40,7 +40,7 @@ impl Records {
         must_undo
     }
 
-    /// Keeps the error of a run that undoes its sagas first, and returns the input that starts that.
+    /// Stores the error of a run that must undo its sagas first, and returns the input that starts the undos.
     pub(in crate::shard) fn cancel_after(
         &mut self,
         instance: &mut Instance,
@@ -56,7 +56,8 @@ impl Records {
         )
     }
 
-    /// The error with which a run fails when it has undone its sagas. Only such a run has failures without restarting.
+    /// Returns the error with which a run fails once it has undone its sagas. Only such a run has failures without
+    /// restarting.
     pub(in crate::shard) fn postponed_error(
         &self,
         program: &Arc<dyn Program>,
@@ -75,7 +76,7 @@ impl Records {
             .map(Thrown::from)
     }
 
-    /// The side effects that a loaded run leaves in doubt if it ends as it is.
+    /// Returns the side effects that a loaded run leaves unresolved if it ends now.
     fn abandoned(&self, instance: &Instance) -> Vec<String> {
         let is_running = instance.record.status == InstanceStatus::Running;
         let run = instance

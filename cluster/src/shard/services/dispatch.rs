@@ -1,10 +1,11 @@
-//! Requests to services. An external service has a dispatcher at the home of its name; a built-in one has a dispatcher
-//! in every shard, for what the shard's own workers send.
+//! Dispatches requests to services.
 //!
-//! Before it: messages to a name that no worker serves. After it: the leader's driver, which makes the requests, and
-//! `Heard` with what came of them. Guarantees: a request is made again until it is answered, refused for good or out
-//! of time; all attempts of a step have one key; what one instance sends arrives in order (`order`).
-//! Leaves to others: the bus and HTTP, services that must not act twice.
+//! An external service has one dispatcher, in the home shard of its name. A built-in service has one in every shard,
+//! for that shard's workers.
+//!
+//! A request is retried until it is answered, fails permanently, or expires. All attempts of a step share one
+//! idempotency key, with which the service must deduplicate them. `order` preserves the order of each instance's
+//! messages.
 
 mod adopt;
 mod dispatchers;
@@ -33,13 +34,13 @@ use crate::store::StateRead;
 pub(crate) use dispatchers::Dispatchers;
 
 impl Workers {
-    /// Takes a message for a service.
+    /// Accepts a message for a service.
     pub(crate) fn request_service(&mut self, message: Message) -> Result<(), ShardError> {
         if let Some(call) = message.intent.asks() {
             if let Some(request) = self.outbox.records.request_of_call(&call)? {
                 return self.request_sooner(request);
             }
-            // It was answered or given up while this question was on its way.
+            // The call was answered or abandoned while this retry was in transit.
             if matches!(message.intent, Intent::Request(_, terms) if terms.attempt > 1) {
                 return Ok(());
             }
@@ -77,7 +78,7 @@ impl Workers {
         self.enter_request(request)
     }
 
-    /// Takes all messages for a name that a worker serves from now on.
+    /// Removes and returns all messages for a name that a worker now serves.
     pub(crate) fn drain_requests(&mut self, name: &Address) -> Result<Vec<Message>, ShardError> {
         let slot = self.dispatchers.slot(name);
         let mut messages = Vec::new();
@@ -117,7 +118,7 @@ impl Workers {
         Ok(messages)
     }
 
-    /// Makes the requests for which there is room now.
+    /// Sends the requests that now fit into the window.
     fn ask_more(&mut self, service: &Address) -> Result<(), ShardError> {
         let Some(dispatcher) = self.dispatchers.all.get_mut(service) else {
             return Ok(());
@@ -133,7 +134,7 @@ impl Workers {
 }
 
 impl Records {
-    /// Whether requests to services are kept here, and not in the queues of version 1 (`services`).
+    /// Returns whether dispatchers hold service requests, instead of the `queues` of semantics version 1.
     pub(crate) fn keeps_requests(&self) -> bool {
         vm::semantics::dispatches_requests(self.semantics)
     }
@@ -147,7 +148,7 @@ impl Records {
     }
 }
 
-/// What the leader is to do for a request; nothing if its call has ended.
+/// Returns the action that sends a request, or `None` if its call has ended.
 fn ask(
     store: &dyn StateRead,
     request: &RequestRecord,
@@ -180,7 +181,7 @@ fn ask(
     })))
 }
 
-/// When a call times out. A call that was paused can outlive the time in its terms; a request that it makes after that
+/// Returns when a call times out. A paused call can outlive the time in its terms; a request that it makes after that
 /// time has no known deadline.
 fn deadline_of(message: &Message) -> Option<u64> {
     let Intent::Request(_, terms) = message.intent else {
@@ -190,7 +191,7 @@ fn deadline_of(message: &Message) -> Option<u64> {
     terms.until_ms.filter(|until_ms| sent_ms < *until_ms)
 }
 
-/// The step that a message to a service is.
+/// Returns the idempotency key of a message to a service.
 fn step_of(message: &Message) -> StepKey {
     match message.intent {
         Intent::Step(key) | Intent::Repeat(key) => key,
@@ -199,7 +200,7 @@ fn step_of(message: &Message) -> StepKey {
     }
 }
 
-/// Whether the step may have been asked for before this attempt.
+/// Returns whether the step may have been sent before this attempt.
 fn is_repeat(request: &RequestRecord) -> bool {
     let repeats = match request.message.intent {
         Intent::Request(_, terms) => terms.may_repeat,
@@ -208,8 +209,8 @@ fn is_repeat(request: &RequestRecord) -> bool {
     request.attempts > 0 || repeats
 }
 
-/// How often a service is asked at most. A built-in one is asked once, unless the call says otherwise: the worker
-/// knows best what is worth another try.
+/// Returns the maximum number of attempts. A built-in service gets one unless the call specifies more, because only the
+/// worker knows whether a retry is safe.
 fn attempts_of(message: &Message) -> Option<u32> {
     let asked = match message.intent {
         Intent::Request(_, terms) => terms.attempts,
@@ -221,7 +222,7 @@ fn attempts_of(message: &Message) -> Option<u32> {
     }
 }
 
-/// Why a message became a dead letter.
+/// Converts a service error to the cause of a dead letter.
 fn failure(error: &ServiceError) -> Failure {
     Failure::new(&error.code, error.message.clone())
 }

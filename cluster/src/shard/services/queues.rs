@@ -1,11 +1,10 @@
-//! The queues of services as version 1 of `vm::semantics` keeps them, for shards that have not gone on to version 2:
-//! there `dispatch` does this. One for each external name, at its home; for built-in services one in every shard.
+//! The service queues of semantics version 1, which old logs still need. Later versions use `dispatch`.
 //!
-//! Before it: messages to a name that no worker serves. After it: the leader's driver, which asks
-//! on the bus or performs what is built in, and `EffectDone`. Guarantees: a message is asked again
-//! until it is acknowledged or its time to live ends; a silent service rests longer each time and
-//! blocks no other.
-//! Leaves to others: the bus, and what a service does with a message that comes twice.
+//! An external service has one queue, in the home shard of its name; a built-in service has one in every shard. A
+//! message is retried until it is acknowledged or expires. An unresponsive service backs off exponentially and blocks
+//! no other.
+//!
+//! The error texts in this file are stored under version 1, and must not change.
 
 use std::collections::BTreeMap;
 
@@ -21,15 +20,15 @@ use crate::shard::state::timers::TimerKind;
 use crate::shard::{Outbox, ShardError, Workers};
 use crate::store::{StateRead, StateStore};
 
-/// One service in memory.
+/// The in-memory state of one service.
 pub(crate) struct Service {
     pub(crate) record: ServiceRecord,
-    /// The first messages of the queue, which the driver may ask at a time.
+    /// The first messages of the queue, which may be in flight concurrently.
     window: BTreeMap<u64, ServiceItem>,
     changed: bool,
 }
 
-/// All services whose home this shard is.
+/// All service queues of this shard.
 #[derive(Default)]
 pub(crate) struct Services {
     all: BTreeMap<Address, Service>,
@@ -63,12 +62,12 @@ impl Services {
         }
     }
 
-    /// The services that have a queue.
+    /// Returns the services that have a queue.
     pub(crate) fn names(&self) -> Vec<Address> {
         self.all.keys().cloned().collect()
     }
 
-    /// What the driver may ask now.
+    /// Returns the requests that the leader may send now.
     pub(crate) fn owed(&self) -> Vec<Action> {
         let awake = self
             .all
@@ -85,7 +84,7 @@ impl Services {
 }
 
 impl Service {
-    /// Fills the window from the queue. Returns the first number that came into it.
+    /// Fills the window from the queue, and returns a lower bound for the added numbers.
     fn fill(&mut self, store: &dyn StateRead, width: u64) -> Result<u64, ShardError> {
         let after = self.window.last_key_value().map_or(0, |(last, _)| *last);
         let room = width.saturating_sub(self.window.len() as u64) as usize;
@@ -117,16 +116,15 @@ impl Service {
 }
 
 impl Outbox {
-    /// Whether a message is for a built-in service. Every shard has a queue of its own for each, so
-    /// that no shard performs the input and output of all; where a worker has the name, the name is
-    /// routed as any other.
+    /// Returns whether the address is a built-in service that no worker replaces. Each shard performs those requests
+    /// itself, so that no shard handles the I/O of all.
     pub(crate) fn is_performed_here(&self, to: &Address) -> bool {
         to.key().is_none() && BuiltIn::of(to.name()).is_some() && self.programs.active(to).is_none()
     }
 }
 
 impl Workers {
-    /// Puts a message into the queue of the service of its target's name.
+    /// Adds a message to the queue of its target service.
     pub(crate) fn service_put(&mut self, message: Message) -> Result<(), ShardError> {
         let name = message.to.without_key();
         if !self.services.all.contains_key(&name) {
@@ -184,7 +182,7 @@ impl Workers {
         self.service_ask(&name)
     }
 
-    /// Fills the window and asks what came into it, unless the service rests.
+    /// Fills the window and sends the added messages, unless the service is backing off.
     fn service_ask(&mut self, name: &Address) -> Result<(), ShardError> {
         let Some(service) = self.services.all.get_mut(name) else {
             return Ok(());
@@ -200,7 +198,7 @@ impl Workers {
         Ok(())
     }
 
-    /// The service acknowledged a message. Returns the message where it still waited.
+    /// Removes a message that the service acknowledged, and returns it if it was still queued.
     pub(crate) fn service_done(
         &mut self,
         name: &Address,
@@ -234,7 +232,7 @@ impl Workers {
         Ok(Some(item.message))
     }
 
-    /// The service stayed silent: rest, and ask again unless the message's time is over.
+    /// Handles a timeout: backs off and retries, unless the message has expired.
     pub(crate) fn service_silent(
         &mut self,
         name: &Address,
@@ -271,7 +269,7 @@ impl Workers {
         let message = item.message.clone();
         service.window.insert(number, item);
         service.changed = true;
-        // Silences of one window count once.
+        // The timeouts of one window count as one failure.
         if service.record.rests_until_ms.is_none() {
             service.record.failures += 1;
             let doublings = service.record.failures.min(32) - 1;
@@ -296,7 +294,7 @@ impl Workers {
         self.outbox.records.note_still_waiting(&message, attempts)
     }
 
-    /// The message can never be sent to the service: it is given up, and those behind it go on.
+    /// Turns an oversized message into a dead letter, so that those behind it can continue.
     pub(crate) fn service_too_large(
         &mut self,
         name: &Address,
@@ -315,7 +313,7 @@ impl Workers {
         self.service_ask(name)
     }
 
-    /// The rest after a silence is over.
+    /// Resumes a service after its backoff.
     pub(crate) fn service_rested(&mut self, name: &Address) -> Result<(), ShardError> {
         let now_ms = self.outbox.records.now_ms;
         let Some(service) = self.services.all.get_mut(name) else {
@@ -331,13 +329,13 @@ impl Workers {
         self.service_ask(name)
     }
 
-    /// Takes all messages out of the queue of a name that a worker serves from now on.
+    /// Removes and returns all messages for a name that a worker now serves.
     pub(crate) fn service_drain(&mut self, name: &Address) -> Result<Vec<Message>, ShardError> {
         let items = self.service_items(name)?.into_iter();
         Ok(items.map(|item| item.message).collect())
     }
 
-    /// Takes all that waits out of a queue, which ends.
+    /// Deletes a queue and returns its items.
     pub(crate) fn service_items(&mut self, name: &Address) -> Result<Vec<ServiceItem>, ShardError> {
         let Some(mut service) = self.services.all.remove(name) else {
             return Ok(Vec::new());

@@ -1,9 +1,7 @@
-//! Counts a shard's instances by what they do, and the messages that wait for them, and lists those that somebody may
-//! have to look at.
+//! Counts a shard's instances by status and their mailbox messages, and indexes the instances that may need attention.
 //!
-//! Before it: `hot`, which tells of every instance that it wrote. After it: `query::census`.
-//! Guarantees: what is counted is what is stored, up to the instance that the count has come to; an instance that
-//! goes on doing the same costs nothing. Leaves to others: adding up the shards.
+//! The counts match the stored records, up to the key that the initial count has reached. An instance whose status and
+//! mailbox size do not change costs nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,14 +15,14 @@ use crate::shard::state::queue::Job;
 use crate::shard::{Records, ShardError, Workers};
 use crate::store::{Pair, StateRead, StateStore, successor};
 
-/// Instances that one job counts, of those that were there before anybody counted.
+/// The number of existing instances that one job of the initial count visits.
 const COUNTED_PER_JOB: usize = 256;
 
-/// What an instance counts for.
+/// An instance's contribution to the counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::shard) struct Tally {
     standing: Standing,
-    /// Messages that wait for it.
+    /// The number of its mailbox messages.
     waiting: u64,
 }
 
@@ -43,9 +41,9 @@ pub(crate) struct Counts {
     counted: Counted,
     names: BTreeMap<Vec<u8>, (Address, Census)>,
     changed: BTreeSet<Vec<u8>>,
-    /// How many messages wait for the instances of each name.
+    /// The number of mailbox messages for each name.
     backlog: BTreeMap<Vec<u8>, (Address, u64)>,
-    /// Those of them that this entry changed.
+    /// The keys of `backlog` that this entry changed.
     arrived: BTreeSet<Vec<u8>>,
 }
 
@@ -64,7 +62,7 @@ impl Counts {
         })
     }
 
-    /// An instance, stored under `key`, does something else now; it is new, or gone, where there is nothing.
+    /// Updates the counts for the instance stored under `key`. `None` means that it is new or was removed.
     pub(in crate::shard) fn changes(
         &mut self,
         store: &mut dyn StateStore,
@@ -94,7 +92,7 @@ impl Counts {
             let name = keys::backlog(address);
             let new = || (address.without_key(), 0);
             let (_, waiting) = self.backlog.entry(name.clone()).or_insert_with(new);
-            // What waited before anybody counted messages was never added.
+            // Messages from before message counting existed were never added.
             *waiting = (*waiting + come).saturating_sub(gone);
             self.arrived.insert(name);
         }
@@ -129,7 +127,7 @@ impl Counts {
         self.changed.insert(name);
     }
 
-    /// The running instances of a namespace, as of the last write of instances.
+    /// Returns the number of running instances in a namespace, as of the last write of instances.
     pub(in crate::shard) fn running_in(&self, namespace: &Namespace) -> u64 {
         let prefix = keys::censuses_of(namespace);
         let names = self.names.range(prefix.clone()..);
@@ -137,14 +135,14 @@ impl Counts {
         names.map(|(_, (_, census))| census.running()).sum()
     }
 
-    /// False if no instance of the name is running or has failed.
+    /// Returns false if no instance of the name is running or has failed.
     pub(in crate::shard) fn may_have_live(&self, name: &Address) -> bool {
         let census = self.names.get(&keys::census(name));
         let mut census = census.map(|(_, census)| *census).unwrap_or_default();
         self.counted != Counted::All || census.running() + *census.of(Standing::Failed) > 0
     }
 
-    /// Writes what an entry changed.
+    /// Writes the counts that the entry changed.
     pub(in crate::shard) fn write(&mut self, store: &mut dyn StateStore) {
         for name in std::mem::take(&mut self.changed) {
             let there = self.names.get(&name);
@@ -174,7 +172,7 @@ impl Counts {
     }
 }
 
-/// Reads counts by their keys.
+/// Reads the counts in a key range.
 fn read<T: DeserializeOwned>(
     store: &dyn StateRead,
     from: Vec<u8>,
@@ -186,26 +184,26 @@ fn read<T: DeserializeOwned>(
 }
 
 impl Records {
-    /// Whether instances are counted.
+    /// Returns whether instances are counted.
     pub(crate) fn counts_instances(&self) -> bool {
         vm::semantics::counts_instances(self.semantics)
     }
 }
 
 impl Workers {
-    /// Counts from now on, also the instances that are there.
+    /// Enables counting, and starts the initial count of existing instances.
     pub(crate) fn begin_to_count(&mut self) {
         let first = Counted::Before(vec![keys::INSTANCE]);
         self.counts.reach(&mut *self.outbox.records.store, first);
         self.outbox.push(Job::Count);
     }
 
-    /// Counts some more of the instances that were there before.
+    /// Counts the next page of existing instances.
     pub(in crate::shard) fn count_more(&mut self) -> Result<(), ShardError> {
         let Counted::Before(from) = self.counts.counted.clone() else {
             return Ok(());
         };
-        // What this entry changed is only in memory.
+        // The changes of this entry are still only in memory.
         self.fold();
         let until = [keys::INSTANCE + 1];
         let page = self

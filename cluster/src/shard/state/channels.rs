@@ -1,8 +1,7 @@
-//! Channels between shards: numbered without gaps at the source, one watermark at the target.
+//! Channels between shards.
 //!
-//! Before it: effects with a target elsewhere, and parcels from elsewhere. After it: the pump, and
-//! the run queue. Guarantees: a parcel keeps its number until it is acknowledged; the target takes
-//! each number once, in order. Leaves to others: carrying, repeating, acknowledging.
+//! The source numbers parcels without gaps and retains them until they are acknowledged. The target stores one
+//! watermark per channel, and accepts each number once, in order.
 
 use std::collections::BTreeMap;
 
@@ -17,20 +16,20 @@ use crate::shard::ShardError;
 use crate::shard::state::lives::Lives;
 use crate::store::{StateRead, StateStore};
 
-/// A channel's two ends.
+/// The remote end of a channel.
 pub(in crate::shard) type Ends = (ShardId, Incarnation);
 
 /// All channels from and to this shard.
 #[derive(Default)]
 pub(crate) struct Channels {
     outbound: BTreeMap<Ends, Outbound>,
-    /// The number of the last parcel taken from each source.
+    /// The number of the last parcel accepted from each source.
     inbound: BTreeMap<Ends, u64>,
 }
 
 struct Outbound {
     record: OutboundRecord,
-    /// Parcels put in by the entry that is being applied.
+    /// Parcels added by the current entry.
     fresh: Vec<Bytes>,
     changed: bool,
 }
@@ -55,7 +54,7 @@ impl Channels {
         Ok(channels)
     }
 
-    /// Puts a parcel into the channel to `target`.
+    /// Adds a parcel to the channel to `target`.
     pub(crate) fn put(
         &mut self,
         store: &mut dyn StateStore,
@@ -84,7 +83,7 @@ impl Channels {
         outbound.changed = true;
     }
 
-    /// Forgets parcels that the target has. Acknowledgements may repeat and come late.
+    /// Deletes acknowledged parcels. Acknowledgements may be repeated or late.
     pub(crate) fn acked(&mut self, store: &mut dyn StateStore, ends: Ends, through: u64) {
         let Some(outbound) = self.outbound.get_mut(&ends) else {
             return;
@@ -98,12 +97,12 @@ impl Channels {
         }
     }
 
-    /// The number that the channel from `source` takes next.
+    /// Returns the next number expected from `source`.
     pub(crate) fn expects(&self, source: Ends) -> u64 {
         self.inbound.get(&source).map_or(1, |last| last + 1)
     }
 
-    /// Notes that everything up to `last` from `source` was taken.
+    /// Records that all parcels from `source` up to `last` were accepted.
     pub(crate) fn taken(&mut self, store: &mut dyn StateStore, source: Ends, last: u64) {
         self.inbound.insert(source, last);
         store.put(
@@ -112,18 +111,18 @@ impl Channels {
         );
     }
 
-    /// The number of the next parcel of a channel.
+    /// Returns the number of a channel's next parcel.
     pub(crate) fn next(&self, ends: Ends) -> u64 {
         self.outbound.get(&ends).map_or(1, |one| one.record.next)
     }
 
-    /// How many parcels after `through` the target of a channel has acknowledged.
+    /// Returns how many parcels after `through` the target has acknowledged.
     pub(crate) fn acked_beyond(&self, ends: Ends, through: u64) -> u64 {
         let acked = self.outbound.get(&ends).map_or(0, |one| one.record.acked);
         acked.saturating_sub(through)
     }
 
-    /// The lives of `source` of which channels are taken, and how far.
+    /// Returns the watermark of the channel from each incarnation of `source`.
     pub(crate) fn inbound_of(&self, source: ShardId) -> impl Iterator<Item = (Incarnation, u64)> {
         let of = self
             .inbound
@@ -132,7 +131,7 @@ impl Channels {
         of.map(|((_, life), through)| (*life, *through))
     }
 
-    /// Forgets how far channels were taken, and says it: the sources number anew.
+    /// Removes and returns all inbound watermarks, because the sources will restart their numbering.
     pub(crate) fn close_inbound(&mut self, store: &mut dyn StateStore) -> BTreeMap<Ends, u64> {
         let closed = std::mem::take(&mut self.inbound);
         for ends in closed.keys() {
@@ -141,7 +140,7 @@ impl Channels {
         closed
     }
 
-    /// Closes a channel, and puts those of its parcels into another that `keeps` names, in order.
+    /// Closes a channel, and moves the parcels that `keeps` selects to another one, in order.
     pub(crate) fn renumber(
         &mut self,
         store: &mut dyn StateStore,
@@ -167,8 +166,7 @@ impl Channels {
         Ok(())
     }
 
-    /// Writes the records that changed, and announces what was put in, except where the target has
-    /// first to hear of a new incarnation.
+    /// Writes the changed records and announces new parcels, except to shards with a pending handshake.
     pub(crate) fn write(
         &mut self,
         store: &mut dyn StateStore,
@@ -197,7 +195,7 @@ impl Channels {
         }
     }
 
-    /// The channels that still owe something and do not rest, with the first number owed.
+    /// Returns the channels with unacknowledged parcels and no pending handshake, each with its first such number.
     pub(crate) fn owed(&self, lives: &Lives) -> impl Iterator<Item = (Ends, u64)> {
         let open = self
             .outbound
@@ -207,7 +205,7 @@ impl Channels {
         open.map(|(ends, outbound)| (*ends, outbound.record.acked + 1))
     }
 
-    /// What the state's hash sees of the channels.
+    /// Adds the channels to the state hash.
     pub(crate) fn hash(&self, hasher: &mut blake3::Hasher) {
         for outbound in self.outbound.values() {
             hasher.update(&keys::encode_record(&outbound.record));

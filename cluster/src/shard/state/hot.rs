@@ -1,8 +1,7 @@
-//! Instances in memory: decoded, changed there, written once for an entry that changed them.
+//! The cache of decoded instances.
 //!
-//! Before it: turns, which take an instance out and put it back. After it: the store.
-//! Guarantees: a cache only; what is read is what was written; nothing depends on what is in it; between
-//! two entries it takes no more memory than it was given. Leaves to others: what the record means.
+//! A turn takes an instance out, changes it, and puts it back. Each changed instance is written once per entry. No
+//! result depends on the cache's contents, and between entries it stays within its memory budget.
 
 use std::ops::{Deref, DerefMut};
 
@@ -43,23 +42,23 @@ impl<T> DerefMut for Tracked<T> {
 
 /// An instance in memory.
 pub(crate) struct Instance {
-    /// What is stored. While `run` is there, its snapshot is only made when it is written.
+    /// The stored record. While `run` is decoded, the snapshot is created only when the record is written.
     pub record: Tracked<InstanceRecord>,
     /// The decoded run.
     pub run: Tracked<Option<Box<dyn Run>>>,
-    /// The hash of the record as it is stored.
+    /// The hash of the stored record.
     folded: Option<u128>,
-    /// What it did when it was last read or written.
+    /// Its contribution to the counts when it was last read or written.
     tally: Option<Tally>,
-    /// In how many pieces it is stored.
+    /// The number of pieces in which it is stored.
     pieces: u32,
-    /// About how much memory it takes, in bytes, since it was last read or written.
+    /// Its approximate memory use when it was last read or written, in bytes.
     weight: usize,
     /// Whether it was used since the last sweep.
     used: bool,
 }
 
-/// Where an instance that was taken out goes back.
+/// The cache slot to which a taken instance returns.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Place(usize);
 
@@ -69,21 +68,20 @@ pub(crate) struct Hot {
     places: Places<Box<Instance>>,
     changed: Vec<usize>,
     hand: usize,
-    /// Instances that were taken out, or got a place, and were not put back yet.
+    /// The number of instances that were taken or reserved and not yet put back.
     out: usize,
-    /// The weights of all instances.
+    /// The sum of all weights.
     bytes: usize,
 }
 
-/// Bytes of memory of an instance beside what its record and run hold: the structures themselves, their
-/// place in the index, what the allocator leaves between them.
+/// The fixed memory cost of an instance: its structures, its index entry, and allocator overhead.
 const WEIGHT_ITSELF: usize = size_of::<Instance>() + 512;
 
-/// How many bytes a decoded run takes for each byte of its encoding: 5.4 to 6.1 were measured of small
-/// workers (`cargo bench -p troupe-compiler -- memory`), less of long texts.
+/// The memory that a decoded run takes per encoded byte. Small workers measured 5.4 to 6.1 (`cargo bench -p
+/// troupe-compiler -- memory`), long strings less.
 const WEIGHT_OF_RUN_BYTE: usize = 6;
 
-/// About how much memory an instance takes whose record and run have so many bytes.
+/// Estimates the memory use of an instance from the encoded sizes of its record and run.
 const fn weight(record_bytes: usize, run_bytes: usize) -> usize {
     WEIGHT_ITSELF + record_bytes + run_bytes.saturating_mul(WEIGHT_OF_RUN_BYTE)
 }
@@ -113,19 +111,19 @@ impl Instance {
         self.run.value = Some(run);
     }
 
-    /// Whether it can take a message now.
+    /// Returns whether the instance can accept a message now.
     pub(crate) fn is_open(&self) -> bool {
         !self.record.holds_still() && self.run.as_ref().is_some_and(|run| run.accepts_messages())
     }
 }
 
 impl Hot {
-    /// Takes an instance out, from memory or the store. It must be put back before anybody takes it again, and before
-    /// the entry ends.
+    /// Takes an instance from the cache or the store. It must be put back before it is taken again, and before the
+    /// entry ends.
     ///
     /// # Panics
     ///
-    /// It is out: read as "there is none", that would lose it.
+    /// If the instance is already taken. Treating it as missing would lose it.
     pub(crate) fn take(
         &mut self,
         address: &Address,
@@ -152,7 +150,7 @@ impl Hot {
         Ok(Some((self.place(address.clone()), instance)))
     }
 
-    /// A place for an instance that is not there yet.
+    /// Reserves a cache slot for an instance that is not cached.
     pub(crate) fn place(&mut self, address: Address) -> Place {
         self.out += 1;
         Place(self.places.add(hash::address(&address), address))
@@ -170,7 +168,7 @@ impl Hot {
         }
     }
 
-    /// Forgets an instance that was taken out and will not be written again.
+    /// Deletes a taken instance from the cache and the store.
     pub(crate) fn remove(
         &mut self,
         place: Place,
@@ -188,12 +186,12 @@ impl Hot {
         self.places.free(place.0);
     }
 
-    /// About how much memory the instances take, in bytes.
+    /// Returns the approximate memory use of all instances, in bytes.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// Writes what changed, each instance once, and folds it into the shard's hash.
+    /// Writes each changed instance once, and updates the shard's hash.
     pub(crate) fn write(
         &mut self,
         store: &mut dyn StateStore,
@@ -230,8 +228,8 @@ impl Hot {
         }
     }
 
-    /// Forgets instances that were not used for a while, until those left take at most `bytes_max` bytes.
-    /// Call it after [`Hot::write`].
+    /// Evicts instances that were not used recently, until the rest take at most `bytes_max` bytes. Call it after
+    /// [`Hot::write`].
     pub(crate) fn evict(&mut self, bytes_max: usize) {
         let mut looked_at = 0;
         while self.bytes > bytes_max && looked_at < 2 * self.places.len() {

@@ -16,7 +16,7 @@ use crate::shard::{Outbox, ShardError};
 pub(crate) type Lane = Option<Address>;
 
 impl Outbox {
-    /// The record of a lane. A new lane goes to the back of the round.
+    /// Returns the record of a lane, creating it at the back of the round if necessary.
     pub(in crate::shard) fn open_lane(&mut self, lane: &Lane) -> &mut LaneRecord {
         let records = &mut self.records;
         self.lanes.get_or_insert_with(lane, || {
@@ -87,7 +87,7 @@ impl Outbox {
         }
     }
 
-    /// The number of deferred jobs for the name of an address.
+    /// Returns the number of deferred jobs for the name of an address.
     pub(crate) fn queued_for(&self, address: &Address) -> u64 {
         if self.lanes.is_empty() {
             return 0;

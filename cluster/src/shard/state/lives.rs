@@ -1,11 +1,11 @@
-//! Lives of shards: a shard begins a new one when it goes on from one replica that was left, or from a
-//! backup. Then each channel from and to it is closed as it was, and what its target has not taken goes
-//! on in a new one.
+//! Shard incarnations, and the handshake that reconnects channels between them.
 //!
-//! Before it: the commands `BeginLife`, `Meet` and `Met`. After it: the channels, numbered anew.
-//! Guarantees: a parcel that its target took is not sent again, one that it did not take is not lost,
-//! whichever of the two ends began a new incarnation, and when; nothing of an old incarnation is taken after its end
-//! was told. Leaves to others: asking (the driver), and what the lost part of a log did.
+//! A shard starts a new incarnation when it is recovered from one replica or restored from a backup. Each channel from
+//! and to it is then closed, and the parcels that the target has not accepted move to a new channel.
+//!
+//! Whichever end starts a new incarnation, and whenever it does, an accepted parcel is not sent again and an unaccepted
+//! one is not lost. Nothing from an old incarnation is accepted after the handshake. The effects of a lost log tail are
+//! not recovered.
 
 use std::collections::BTreeMap;
 
@@ -22,26 +22,26 @@ use crate::limits::PAGE_ROWS_MAX;
 use crate::shard::{Outbox, Shard, ShardError};
 use crate::store::StateRead;
 
-/// The incarnation in which every shard is made.
+/// The first incarnation of every shard.
 pub(crate) const FIRST: Incarnation = Incarnation(1);
 
-/// What a shard knows of incarnations beside its own.
+/// A shard's knowledge of other incarnations.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Lives {
-    /// Those of other shards, where it is not the first.
+    /// The incarnations of other shards, unless they are in their first.
     known: BTreeMap<ShardId, Incarnation>,
-    /// How far channels were taken in earlier incarnations of this shard: source, its incarnation, this one's.
+    /// The watermarks of this shard's earlier incarnations, by source, source incarnation, and own incarnation.
     closed: BTreeMap<(ShardId, Incarnation, Incarnation), u64>,
-    /// Shards that were not told of this one's new incarnation yet.
+    /// The shards that have not yet acknowledged this shard's new incarnation.
     pub(crate) unmet: BTreeMap<ShardId, Unmet>,
 }
 
-/// The channel to a shard that knows an earlier incarnation of this one. It rests until they have met.
+/// A channel to a shard that knows only an earlier incarnation of this one. It is suspended until the handshake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Unmet {
     /// The incarnation in which its parcels were numbered.
     life: Incarnation,
-    /// The first number that was given in no such incarnation.
+    /// The first number that was assigned after that incarnation.
     end: u64,
 }
 
@@ -53,12 +53,13 @@ impl Lives {
         }
     }
 
-    /// The incarnation of another shard.
+    /// Returns the incarnation of another shard.
     pub(crate) fn of(&self, shard: ShardId) -> Incarnation {
         self.known.get(&shard).copied().unwrap_or(FIRST)
     }
 
-    /// How far channels from `source` were taken, with those that are taken by incarnation `own` now.
+    /// Returns the positions of all channels from `source`: the closed ones, and those in `now` under incarnation
+    /// `own`.
     pub(crate) fn taken(
         &self,
         source: ShardId,
@@ -79,13 +80,13 @@ impl Lives {
         closed.chain(now).collect()
     }
 
-    /// Whether the channel to a shard rests.
+    /// Returns whether the channel to a shard is suspended until the handshake.
     pub(crate) fn rests(&self, shard: ShardId) -> bool {
         self.unmet.contains_key(&shard)
     }
 }
 
-/// How far a channel between these incarnations of its two ends was taken.
+/// Returns the position of the channel between two incarnations.
 fn through(taken: &[Taken], life: Incarnation, target_life: Incarnation) -> u64 {
     let mut known = taken.iter();
     let known = known.find(|one| (one.life, one.target_life) == (life, target_life));
@@ -93,7 +94,7 @@ fn through(taken: &[Taken], life: Incarnation, target_life: Incarnation) -> u64 
 }
 
 impl Shard {
-    /// The incarnation that this shard is to begin, where that is not yet in its log.
+    /// Returns whether the shard's log has yet to start the incarnation that it was opened for.
     #[must_use]
     pub fn awaits_life(&self) -> bool {
         self.awaited > self.workers.outbox.records.identity.incarnation
@@ -121,7 +122,7 @@ impl Shard {
         }
         records.identity.incarnation = life;
         records.meta.identity = records.identity;
-        // Whoever chose this replica has decided which state is right.
+        // By choosing this replica, the operator has decided which state is correct.
         self.agreement = Agreement {
             unit: self.agreement.unit,
             chain: self.agreement.chain,
@@ -138,15 +139,15 @@ impl Shard {
 }
 
 impl Outbox {
-    /// Another shard began a new incarnation.
+    /// Handles another shard's announcement of a new incarnation.
     pub(crate) fn meet(&mut self, meet: &Meet) -> Result<Outcome, ShardError> {
         let (source, own) = (meet.source, self.records.identity.incarnation);
         if meet.target_incarnation != own || meet.incarnation < self.lives.of(source) {
             return Ok(Outcome::Refused(Refusal::new(
                 codes::WRONG_INCARNATION,
                 format!(
-                    "incarnation {} of shard {source} wants to meet incarnation {} of shard {}, \
-                     which is {own} and has met {}",
+                    "incarnation {} of shard {source} sent a handshake for incarnation {} of shard {}, which is \
+                     in incarnation {own} and knows incarnation {} of the sender",
                     meet.incarnation,
                     meet.target_incarnation,
                     self.records.identity.shard,
@@ -168,7 +169,7 @@ impl Outbox {
         }))
     }
 
-    /// Another shard has learned of this one's new incarnation.
+    /// Handles another shard's acknowledgement of this shard's new incarnation.
     pub(crate) fn met(&mut self, met: &Met) -> Result<(), ShardError> {
         if self.lives.rests(met.target) {
             self.renumber(met.target, met.target_incarnation, &met.taken)?;
@@ -176,8 +177,8 @@ impl Outbox {
         Ok(())
     }
 
-    /// Moves what `shard` has not taken into the channel to its incarnation `incarnation`. Returns how many parcels
-    /// it had acknowledged that it does not know of any more.
+    /// Moves the parcels that `shard` has not accepted to the channel to its given incarnation. Returns the number of
+    /// parcels that it had acknowledged and then lost.
     fn renumber(
         &mut self,
         shard: ShardId,
@@ -204,12 +205,12 @@ impl Outbox {
     }
 }
 
-/// What a shard in incarnation `incarnation` says to `target`, of whose incarnation it believes that it is
-/// `target_incarnation`. None where that shard knows of this incarnation already.
+/// Builds the handshake from `own` to the assumed incarnation of `target`. Returns `None` if the target has already
+/// acknowledged it.
 ///
 /// # Errors
 ///
-/// The store's, or a corrupt record.
+/// Fails if the store fails or a record is corrupt.
 pub fn meeting(
     reader: &dyn StateRead,
     own: (ShardId, Incarnation),

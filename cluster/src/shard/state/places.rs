@@ -1,25 +1,24 @@
-//! Places for what is kept of addresses in memory, found by the hash of the address.
+//! A map from addresses to reusable slots, indexed by the hash of the address.
 //!
-//! Before it: `hot`, which keeps instances here. After it: nothing. Guarantees: an address has one place as
-//! long as it is not made free; addresses of one hash are told apart. Leaves to others: the hash.
+//! An address keeps its slot until the slot is freed. Hash collisions are chained.
 
 use std::collections::BTreeMap;
 
 use transport::Address;
 
-/// The places, of which each holds a `T` or, while that is taken out, nothing.
+/// The slots. Each holds a `T`, or nothing while that is taken out.
 pub(in crate::shard) struct Places<T> {
-    /// The first place of those whose addresses have that hash.
+    /// The first slot of each hash chain.
     first: BTreeMap<u64, usize>,
     slots: Vec<Slot<T>>,
     free: Vec<usize>,
 }
 
 struct Slot<T> {
-    /// Whose it is, with the hash; none while it is free.
+    /// The address and its hash; `None` if the slot is free.
     owner: Option<(u64, Address)>,
     content: Option<T>,
-    /// Another place whose address has the same hash.
+    /// The next slot with the same hash.
     next: Option<usize>,
 }
 
@@ -34,12 +33,12 @@ impl<T> Default for Places<T> {
 }
 
 impl<T> Places<T> {
-    /// How many there are, free ones too.
+    /// Returns the number of slots, including free ones.
     pub(in crate::shard) fn len(&self) -> usize {
         self.slots.len()
     }
 
-    /// The place of an address.
+    /// Returns the slot of an address.
     pub(in crate::shard) fn find(&self, hash: u64, address: &Address) -> Option<usize> {
         let mut at = self.first.get(&hash).copied();
         while let Some(place) = at {
@@ -52,7 +51,7 @@ impl<T> Places<T> {
         at
     }
 
-    /// A place for an address that has none.
+    /// Assigns a slot to an address that has none.
     pub(in crate::shard) fn add(&mut self, hash: u64, address: Address) -> usize {
         let at = self.free.pop().unwrap_or(self.slots.len());
         let slot = Slot {
@@ -67,19 +66,19 @@ impl<T> Places<T> {
         at
     }
 
-    /// What is in a place.
+    /// Returns the content of a slot.
     pub(in crate::shard) fn content(&mut self, at: usize) -> &mut Option<T> {
         &mut self.slots[at].content
     }
 
-    /// Makes a place free for another address.
+    /// Frees a slot for another address.
     pub(in crate::shard) fn free(&mut self, at: usize) {
         let slot = &mut self.slots[at];
         slot.content = None;
         let next = slot.next.take();
-        let (hash, _) = slot.owner.take().expect("a place is made free once");
+        let (hash, _) = slot.owner.take().expect("a slot is freed once");
         let first = self.first.get(&hash).copied();
-        let mut before = first.expect("a place that is taken is found by its hash");
+        let mut before = first.expect("an occupied slot is found by its hash");
         if before == at {
             match next {
                 Some(next) => self.first.insert(hash, next),
@@ -124,7 +123,7 @@ mod tests {
                 }
             }
             places.add(9, address(9));
-            assert_eq!(places.len(), 4, "a free place is taken again");
+            assert_eq!(places.len(), 4, "a free slot is reused");
         }
     }
 }

@@ -1,7 +1,7 @@
-//! The run queue: what is to be delivered inside the shard, first in, first out.
+//! The run queue: the shard's pending jobs, first in, first out.
 //!
-//! Guarantees: the order is part of the state; jobs are stored only if an entry leaves them behind. Under fair
-//! scheduling they move to `lanes` instead.
+//! The order is part of the state. Jobs are stored only if they remain at the end of an entry; under fair scheduling
+//! they move to `lanes` instead.
 
 use std::collections::VecDeque;
 
@@ -14,14 +14,14 @@ use crate::record::Meta;
 use crate::shard::ShardError;
 use crate::store::{StateRead, StateStore};
 
-/// One thing to run.
+/// A unit of work within a shard.
 #[expect(
     clippy::large_enum_variant,
     reason = "most jobs are parcels: a box would cost each of them an allocation"
 )]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Job {
-    /// Hand over a message, start or end.
+    /// Deliver a message, start, kill or cancellation.
     Parcel(Parcel),
     /// Take the next message from a mailbox.
     Wake(Address),
@@ -29,50 +29,50 @@ pub(crate) enum Job {
     Timer {
         /// The instance.
         instance: Address,
-        /// The worker's number of the timer.
+        /// The worker's number for the timer.
         timer: u64,
         /// The input in whose turn it was set.
         cause: Stamp,
     },
-    /// An instance has rested after a failure.
+    /// An instance's backoff has ended.
     Rested(Address),
-    /// A service has rested, or has room in its window.
+    /// A service's backoff has ended, or some of its requests are due.
     Service(Address),
-    /// What an ended run left may go.
+    /// The retention of an ended run has expired.
     Retire {
         /// The instance.
         instance: Address,
         /// When the run ended, in milliseconds of shard time.
         ended_ms: u64,
     },
-    /// An instance may have received nothing for too long.
+    /// An instance's idle timer has fired.
     Idle(Address),
-    /// A time of the schedule of a name has come.
+    /// A name's schedule is due.
     Tick(Address),
-    /// A reactive function may have had no reader for long enough.
+    /// A reactive function may have had no readers for long enough.
     Unread(Address),
-    /// The name of a reactive function that is read was given to a program.
+    /// A reactive function with readers was deployed again.
     Renew(Address),
-    /// Instances are there that nobody has counted.
+    /// Continue the initial count of instances.
     Count,
-    /// The time is over that a cancelled run had to undo what it did.
+    /// A cancelled run's time limit for its undos has expired.
     Overdue {
         /// The instance.
         instance: Address,
         /// The number of the run.
         run: u64,
     },
-    /// The time is over in which a gate counts starts.
+    /// A start leaves the window of a rate limit.
     Gate {
-        /// The gate.
+        /// The limiter.
         gate: Address,
-        /// Of which group of keys.
+        /// The key group.
         group: u64,
     },
 }
 
 impl Job {
-    /// The instance, worker or service whose order the job must keep; `None` for housekeeping.
+    /// Returns the instance, worker or service whose order the job must keep; `None` for housekeeping.
     pub(crate) fn target(&self) -> Option<&Address> {
         match self {
             Job::Parcel(parcel) => Some(parcel.target()),
@@ -90,7 +90,7 @@ impl Job {
                 instance: target, ..
             }
             | Job::Gate { gate: target, .. } => Some(target),
-            // Retention must go on while a worker is held: it is what frees storage.
+            // Retention must continue while a worker is held, because it frees storage.
             Job::Retire { .. } | Job::Count => None,
         }
     }
@@ -136,7 +136,7 @@ impl RunQueue {
         Some(job)
     }
 
-    /// Stores what an entry left.
+    /// Stores the jobs that remain at the end of an entry.
     pub(crate) fn write(&mut self, store: &mut dyn StateStore) {
         let fresh = self
             .jobs

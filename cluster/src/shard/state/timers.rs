@@ -1,9 +1,7 @@
-//! Timers in shard time, in one index ordered by due time.
+//! Timers in shard time, stored in one index ordered by due time.
 //!
-//! Before it: effects, failures, services, ends. After it: `TimerFired`, which takes what is due.
-//! Guarantees: a timer fires once, in the order of due times; the index is the only truth, and
-//! what is kept beside it in memory only says when to look.
-//! Leaves to others: waking up (the leader's driver), the owners' own records.
+//! A timer fires once, in due order. The index is authoritative; the in-memory bound only tells the leader when to
+//! check it.
 
 use transport::Address;
 
@@ -11,38 +9,37 @@ use crate::keys::{self, decode};
 use crate::shard::ShardError;
 use crate::store::{StateRead, StateStore};
 
-/// Whose a timer is.
+/// The purpose of a timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(crate) enum TimerKind {
-    /// A worker set it.
+    /// A worker's delay or timeout.
     Worker = 1,
-    /// An instance rests after a failure.
+    /// The end of an instance's backoff.
     Rest = 2,
-    /// A service rests after a silence.
+    /// A retry or expiry of service requests.
     Service = 3,
-    /// What an ended run left may go.
+    /// The end of an ended run's retention.
     Retire = 4,
-    /// An instance may have received nothing for too long.
+    /// An instance's idle timeout.
     Idle = 5,
-    /// A time of a schedule has come.
+    /// The next time of a schedule.
     Tick = 6,
-    /// A reactive function has had no reader for a while.
+    /// The end of a reactive function without readers.
     Unread = 7,
-    /// A cancelled run has to be over.
+    /// The time limit for a cancelled run's undos.
     Overdue = 8,
-    /// The time is over in which a gate counts starts.
+    /// The end of a rate limit's window.
     Gate = 9,
-    /// Lanes that were held for a time may run again.
+    /// A check of lanes that were held for a time.
     Lanes = 16,
 }
 
 /// A timer that is due.
 pub(crate) struct Due {
-    /// Whose it is.
     pub kind: TimerKind,
-    /// The worker's number of it; when the run ended for `Retire`; which run it is for `Overdue`;
-    /// the group of keys for `Gate`; 0 for other kinds.
+    /// The worker's timer number, the run's end time for `Retire`, the run number for `Overdue`, or the key group for
+    /// `Limiter`.
     pub timer: u64,
     /// When it was due.
     pub due_ms: u64,
@@ -94,7 +91,7 @@ impl Timers {
         store.delete(&keys::timer(due_ms, kind as u8, slot, timer));
     }
 
-    /// Takes what is due at `now_ms`, at most `limit`, earliest first.
+    /// Removes and returns up to `limit` timers that are due at `now_ms`, earliest first.
     pub(crate) fn take_due(
         &mut self,
         store: &mut dyn StateStore,
@@ -112,19 +109,19 @@ impl Timers {
         Ok(due)
     }
 
-    /// Looks for the earliest, and announces it anew.
+    /// Reads the earliest due time from the index, and announces it again.
     fn look(&mut self, store: &dyn StateRead) -> Result<(), ShardError> {
         self.earliest_ms = earliest_ms(store)?;
         self.announce = self.earliest_ms.is_some();
         Ok(())
     }
 
-    /// When the leader is to look, whichever timers were cancelled since.
+    /// Returns a lower bound for the earliest due time, which ignores cancellations.
     pub(crate) fn earliest_ms(&self) -> Option<u64> {
         self.earliest_ms
     }
 
-    /// When the leader is to propose `TimerFired`, where that changed.
+    /// Returns the time at which the leader must propose `TimerFired`, if that changed.
     pub(crate) fn announced(&mut self) -> Option<u64> {
         std::mem::take(&mut self.announce)
             .then_some(self.earliest_ms)
@@ -132,7 +129,7 @@ impl Timers {
     }
 }
 
-/// When the earliest timer is due.
+/// Reads the earliest due time from the index.
 fn earliest_ms(store: &dyn StateRead) -> Result<Option<u64>, ShardError> {
     let first = store.scan(&[keys::TIMER], Some(&[keys::TIMER + 1]), 1)?;
     Ok(first.first().and_then(|(key, _)| number_at(key, 1)))

@@ -15,7 +15,7 @@ use crate::record::{ControlRecord, Failure, Fence, InstanceStatus};
 use crate::shard::state::queue::Job;
 use crate::shard::{Outbox, ShardError, Workers};
 
-/// How long a client should wait after a refusal that is likely to last.
+/// The suggested retry delay after a rejection that is likely to last.
 const RETRY_AFTER_MS: u64 = 1000;
 
 fn retryable(code: &str, message: String, retry_after_ms: u64) -> Refusal {
@@ -40,24 +40,24 @@ impl Outbox {
         self.controls.get(&address.without_key())
     }
 
-    /// Whether all instances of the address's worker are paused.
+    /// Returns whether all instances of the address's worker are paused.
     pub(crate) fn is_paused(&self, address: &Address) -> bool {
         self.control(address).is_some_and(|it| it.is_paused)
     }
 
-    /// Whether a kill or cancel of all instances is in progress.
+    /// Returns whether a kill or cancel of all instances is in progress.
     pub(in crate::shard) fn is_stopping(&self, address: &Address) -> bool {
         let stop = self.control(address).and_then(|it| it.stop.as_ref());
         stop.is_some_and(|it| it.is_open && self.records.now_ms <= it.until.millis())
     }
 
-    /// The kill or cancel that covers work with this stamp.
+    /// Returns the kill or cancel that covers work with this stamp.
     fn stop_covering(&self, target: &Address, stamp: &Stamp) -> Option<&Fence<bool>> {
         let stop = self.control(target)?.stop.as_ref();
         stop.filter(|stop| stamp.time <= stop.until)
     }
 
-    /// The stamp of a client's request. It is moved past the last kill, since the gateway's clock may lag.
+    /// Moves the stamp of a client's request past the last kill, since the gateway's clock may lag.
     pub(crate) fn stamp_after_stop(&mut self, target: &Address, stamp: &Stamp) -> Stamp {
         let mut stamp = stamp.clone();
         if self.stop_covering(target, &stamp).is_some() {
@@ -66,7 +66,7 @@ impl Outbox {
         stamp
     }
 
-    /// Refuses a client while the worker is being stopped, or has too long a backlog.
+    /// Rejects a client while the worker is being stopped, or has too long a backlog.
     pub(crate) fn worker_busy(&self, target: &Address) -> Option<Refusal> {
         let (name, queued) = (target.name(), self.queued_for(target));
         let message = if self.is_stopping(target) {
@@ -82,7 +82,7 @@ impl Outbox {
         Some(retryable(codes::BUSY, message, RETRY_AFTER_MS))
     }
 
-    /// Refuses a request that needs a turn at once while the worker is paused.
+    /// Rejects a request that needs an immediate turn while the worker is paused.
     pub(crate) fn worker_paused(&self, target: &Address) -> Option<Refusal> {
         self.is_paused(target).then(|| {
             let name = target.name();
@@ -93,7 +93,7 @@ impl Outbox {
         })
     }
 
-    /// Refuses a client while the namespace is at its quota of stored bytes or of turns.
+    /// Rejects a client while the namespace is at its quota of stored bytes or of turns.
     pub(crate) fn over_quota(&self, target: &Address) -> Option<Refusal> {
         let (namespace, now_ms) = (target.namespace(), self.records.now_ms);
         let record = self.records.quotas.get(namespace)?;
@@ -115,7 +115,7 @@ impl Outbox {
         })
     }
 
-    /// The program in which a start begins: the new one, if a migration has overtaken it.
+    /// Returns the program for a start: the new one, if a migration has overtaken the start.
     pub(in crate::shard) fn redirected(
         &mut self,
         target: &Address,
@@ -143,7 +143,7 @@ impl Outbox {
         Ok(if is_earlier { to } else { program })
     }
 
-    /// Tells whoever could be waiting for a start that it will not happen.
+    /// Notifies the watcher of a start that will not happen, and records a dead letter.
     fn reject_spawn(&mut self, spawn: Spawn, cause: Failure) -> Result<(), ShardError> {
         let notice = Message {
             stamp: spawn.stamp,
@@ -181,7 +181,7 @@ impl Outbox {
 }
 
 impl Workers {
-    /// Why a new run of an instance cannot start. No instance may be taken out of the cache.
+    /// Returns why a new run of an instance cannot start. No instance may be taken out of the cache during the call.
     pub(crate) fn start_obstacle(
         &mut self,
         instance: &Address,
@@ -215,7 +215,7 @@ impl Workers {
         Ok(Some(Failure::new(codes::QUOTA, message)))
     }
 
-    /// The job as it is to run; `None` if it was rejected or has to wait.
+    /// Returns the job to run, or `None` if it was rejected or has to wait.
     pub(in crate::shard) fn screen(&mut self, job: Job) -> Result<Option<Job>, ShardError> {
         let parcel = match job {
             Job::Retire { ref instance, .. } if self.awaits_deferred_wake(instance)? => {
@@ -267,7 +267,7 @@ impl Workers {
         Ok(None)
     }
 
-    /// Whether a message is queued work of a worker that was killed or cancelled.
+    /// Returns whether a message is queued work of a worker that was killed or cancelled.
     fn is_stopped(&mut self, message: &Message) -> Result<bool, ShardError> {
         let Some(stop) = self.outbox.stop_covering(&message.to, &message.stamp) else {
             return Ok(false);

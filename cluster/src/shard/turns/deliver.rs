@@ -1,9 +1,7 @@
-//! Hands one message to whom it is for: an instance, a run to be started, or a service.
+//! Routes a message to its recipient: an instance, a new run, or a service.
 //!
-//! Before it: the run queue. After it: `turn`, `first_messages`, a mailbox, a channel, a service's queue, or the
-//! dead letters. Guarantees: whether a bare name is a worker or a service is decided at the name's home
-//! alone, which fixes the program; every message leaves a record of what became of it.
-//! Leaves to others: executing.
+//! Only the home shard of a bare name decides whether it is a worker or a service, and which program serves it. Every
+//! message leaves a record of its outcome.
 
 use std::sync::Arc;
 
@@ -22,7 +20,7 @@ use crate::shard::turns::events::Event;
 use crate::shard::turns::scheduled::is_of_clock;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
-/// What only the runtime's own keys begin with: children and runs without a key.
+/// The prefix of the keys that the runtime generates, for children and for runs without a key.
 pub const MADE_KEY_PREFIX: char = '~';
 
 impl Workers {
@@ -110,7 +108,7 @@ impl Workers {
         self.mailbox_put(place, instance, message)
     }
 
-    /// A message to a name that no worker serves.
+    /// Queues a message to a name that no worker serves.
     fn hand_to_service(&mut self, message: Message) -> Result<(), ShardError> {
         match self.outbox.records.keeps_requests() {
             true => self.request_service(message),
@@ -118,7 +116,7 @@ impl Workers {
         }
     }
 
-    /// A call of a service has ended: who asks for it is told.
+    /// Delivers the withdrawal of a call to its child or to its request's dispatcher.
     fn withdraw(&mut self, call: CallId, message: Message) -> Result<(), ShardError> {
         if message.to.key().is_some() {
             return self.leave_child(call, message);
@@ -131,7 +129,7 @@ impl Workers {
         self.outbox.send_to(home, &Parcel::Message(message))
     }
 
-    /// A message to a name that this shard knows no worker for.
+    /// Delivers a message to a name for which this shard knows no worker.
     pub(in crate::shard) fn deliver_unserved(
         &mut self,
         message: Message,
@@ -140,11 +138,11 @@ impl Workers {
         if home == self.outbox.records.identity.shard {
             return self.hand_to_service(message);
         }
-        // The home may know what this shard was not told yet, and decides what nobody serves.
+        // The home shard may know of a newer deploy, and only it decides that a name is a service.
         self.outbox.send_to(home, &Parcel::Message(message))
     }
 
-    /// At the home of a bare name: find the instance, or the service's queue.
+    /// Routes a message to a bare name: to the name's home shard, and from there to an instance or a service.
     fn route(&mut self, message: Message) -> Result<(), ShardError> {
         if self.outbox.is_performed_here(&message.to) {
             return self.hand_to_service(message);
@@ -197,7 +195,8 @@ impl Workers {
         self.outbox.send_to(owner, &Parcel::Message(routed))
     }
 
-    /// At the home of the name of an instance whose owner does not know the name.
+    /// Forwards a message for a remote instance. The name's home shard first adds the program, or treats the name as a
+    /// service.
     fn route_keyed(&mut self, message: Message) -> Result<(), ShardError> {
         let owner = self.outbox.records.shard_of(&message.to);
         let home = self.outbox.records.shard_of(&message.to.without_key());
@@ -229,7 +228,7 @@ impl Workers {
 }
 
 impl Records {
-    /// A message that `key` has no key for: its client is told, and any other is kept.
+    /// Rejects or dead-letters a message for which the `key` function failed.
     fn without_key(&mut self, message: Message, cause: Failure) -> Result<(), ShardError> {
         let name = message.to.name();
         let place = cause.stack.first();
@@ -268,7 +267,7 @@ impl Records {
         }
     }
 
-    /// Too large to be kept as well, so the dead letter is without its body.
+    /// Records a dead letter for an oversized parcel, without its body.
     pub(crate) fn too_large(&mut self, parcel: &Parcel, bytes: usize) -> Result<(), ShardError> {
         let cause = too_large(bytes);
         let message = Message {
@@ -289,7 +288,7 @@ impl Records {
 }
 
 impl Outbox {
-    /// A parcel for another shard, or for this one's own queue.
+    /// Sends a parcel to another shard, or to this shard's run queue.
     pub(crate) fn send(&mut self, parcel: Parcel) -> Result<(), ShardError> {
         let bytes = match &parcel {
             Parcel::Message(message) => message.body.bytes().len(),
@@ -297,7 +296,7 @@ impl Outbox {
             Parcel::Call(called) => called.spawn.config.bytes().len(),
             Parcel::Kill(_) | Parcel::Cancel(_) => 0,
         };
-        // The same limit wherever the target lives: a script must not notice its shard.
+        // The limit also applies within a shard, so that a script cannot observe its placement.
         if bytes > BODY_BYTES_MAX {
             return match parcel {
                 Parcel::Call(called) => self.refuse_call(&called, &too_large(bytes)),
@@ -324,18 +323,18 @@ fn too_large(bytes: usize) -> Failure {
     Failure::new(codes::TOO_LARGE, what)
 }
 
-/// Whether the key is one that only the runtime makes.
+/// Returns whether the runtime generated the address's key.
 pub(in crate::shard) fn is_made(address: &Address) -> bool {
     let key = address.key();
     key.is_some_and(|key| key.starts_with(MADE_KEY_PREFIX))
 }
 
-/// The key of a run that a message or a start without a key begins.
+/// Generates the key of a run started by a message or start without a key.
 pub(crate) fn made_key(id: transport::MessageId) -> String {
     format!("{MADE_KEY_PREFIX}{id}")
 }
 
-/// The key of the run that all questions of a call begin, where the worker has no key.
+/// Generates the key that all attempts of a call to a keyless worker share.
 pub(in crate::shard) fn key_of_call(call: CallId) -> String {
     let mut hasher = blake3::Hasher::new();
     hasher.update(&call.run);

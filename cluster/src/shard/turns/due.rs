@@ -1,8 +1,6 @@
-//! Timers of instances that are due.
+//! Fires due timers.
 //!
-//! Before it: `TimerFired`, and the end of a rest. After it: `turn`.
-//! Guarantees: a timer that an instance does not wait for any more does nothing; one that comes due while it
-//! holds still is kept. Leaves to others: the index of all timers (`timers`).
+//! A timer that its instance no longer waits for does nothing. One that fires during a pause or backoff is held.
 
 use transport::{Address, HopKind, Stamp};
 
@@ -13,8 +11,7 @@ use crate::shard::turns::turn::Given;
 use crate::shard::{ShardError, Workers};
 
 impl Workers {
-    /// Gives a timer that has waited for the end of a rest. Where a turn before it failed, it waits
-    /// again.
+    /// Fires a timer that was held during a pause or backoff. If an earlier turn failed, the timer is held again.
     pub(in crate::shard) fn fire_again(
         &mut self,
         address: &Address,
@@ -75,7 +72,7 @@ impl Workers {
         self.turn(place, instance, &Given::input(stamp, input))
     }
 
-    /// Takes the place that the due timer of an instance names as its jobs.
+    /// Queues the job for a due timer.
     pub(crate) fn timer_job(&mut self, due: Due) -> Result<(), ShardError> {
         let job = match due.kind {
             TimerKind::Rest => Job::Rested(due.owner),

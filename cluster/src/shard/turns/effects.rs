@@ -1,8 +1,7 @@
-//! Makes a turn's effects into stamped messages, spawns, kills, output and timers.
+//! Converts a turn's effects to stamped messages, spawns, kills, output and timers.
 //!
-//! Before it: `turn`. After it: the shard's own queue, channels, the output, the timer index.
-//! Guarantees: effects keep their order; an id is made of run, step and place in the step, so that
-//! it is never repeated and the same on every replica. Leaves to others: handing over.
+//! Effects keep their order. Each id derives from the run, the step and the effect's position, so it is unique and
+//! equal on all replicas.
 
 use transport::{Address, HybridTime, MessageId, ShardId, Stamp};
 use vm::{CallId, Intent};
@@ -20,10 +19,9 @@ use crate::shard::turns::events::Event;
 use crate::shard::turns::turn::Given;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
-/// What history keeps of a turn's effects.
+/// The summary of a turn's effects for history.
 pub(crate) struct Performed {
-    /// When the turn was taken: after all that came before it, and before all that it sent. Before version 3 nobody
-    /// kept that.
+    /// The turn's hybrid time, after all its causes and before all its messages. Recorded since version 3.
     pub at: Option<HybridTime>,
     pub count: u32,
     pub hash: [u8; 16],
@@ -102,7 +100,7 @@ impl Records {
         cause.caused(id, time)
     }
 
-    /// A target that no address can be made of.
+    /// Records a dead letter for an effect with an invalid target.
     fn undeliverable(
         &mut self,
         record: &InstanceRecord,
@@ -195,7 +193,7 @@ impl Outbox {
         }
     }
 
-    /// Ends a worker, in the way that `parcel` says.
+    /// Kills or cancels an instance, with the parcel that `parcel` builds.
     fn end_other(
         &mut self,
         record: &InstanceRecord,
@@ -215,7 +213,7 @@ impl Outbox {
         }
     }
 
-    /// Starts a child. `call` is the call whose reply its end is.
+    /// Starts a child. `call` is the call that receives its result.
     fn start_child(
         &mut self,
         parent: &InstanceRecord,
@@ -252,8 +250,8 @@ impl Outbox {
         }))
     }
 
-    /// Puts a parcel into the channel to another shard. What is too large to travel would block the
-    /// channel for ever.
+    /// Adds a parcel to the channel to another shard. An oversized one would block the channel forever, so it becomes a
+    /// dead letter.
     pub(crate) fn send_to(&mut self, target: ShardId, parcel: &Parcel) -> Result<(), ShardError> {
         let Ok(bytes) = parcel.encode() else {
             return self.records.too_large(parcel, PARCEL_BYTES_MAX);
@@ -265,7 +263,7 @@ impl Outbox {
     }
 }
 
-/// The address that a script's target means: names are looked up in the worker's own namespace.
+/// Resolves a script's target in the worker's own namespace.
 pub(in crate::shard) fn resolve(
     record: &InstanceRecord,
     target: &Target,
@@ -278,9 +276,9 @@ pub(in crate::shard) fn resolve(
     .map_err(|error| Failure::new(codes::BAD_ADDRESS, error.to_string()))
 }
 
-/// What history keeps of effects to compare them with: a hash, zeros for none.
+/// Returns the hash by which a replay compares effects; zeros if there are none.
 pub(crate) fn effects_hash(effects: &[Effect]) -> [u8; 16] {
-    // That a call is withdrawn follows from its end, and earlier versions did not say it.
+    // Withdrawals follow from the end of a call, and earlier versions did not emit them.
     let is_withdrawn = |effect: &&Effect| {
         let Effect::Send { intent, .. } = effect else {
             return false;
@@ -304,7 +302,7 @@ fn hash_effect(parts: &mut Parts, effect: &Effect) {
             part(1, &target_bytes(to.as_ref()));
             part(2, body.bytes());
             match intent {
-                // The key and the terms of a step follow from the rest.
+                // A step's key and terms are determined by the other fields.
                 Intent::Tell
                 | Intent::Step(_)
                 | Intent::Repeat(_)

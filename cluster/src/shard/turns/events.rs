@@ -1,8 +1,6 @@
-//! What happens in a shard, for whoever watches it in this process.
+//! Events for an observer in the same process, such as the sandbox.
 //!
-//! Before it: turns and deliveries, where the shard was told to keep events. After it: `Shard::take_events`.
-//! Guarantees: events are in the order in which things happened, and nothing that is stored depends on them.
-//! Leaves to others: what a leader does (`crate::action`), what is kept for people (`crate::record`).
+//! Events are collected in order, and no stored state depends on them.
 
 use transport::{Address, MessageId};
 use vm::{CallId, Data, Intent};
@@ -15,23 +13,23 @@ use crate::shard::state::hot::Instance;
 use crate::shard::turns::turn::Given;
 use crate::shard::{Records, Shard};
 
-/// One thing that happened.
+/// An event in a shard.
 #[derive(Clone, Debug)]
 pub enum Event {
     /// A worker sent a message.
     Sent {
         /// The message.
         message: MessageId,
-        /// Who sent it.
+        /// The sender.
         from: Address,
-        /// To whom, as the worker said it; none: into its own output.
+        /// The recipient as the worker specified it; `None` for its own output.
         to: Option<Address>,
-        /// What was said.
+        /// The message body.
         body: Body,
-        /// What it is for.
+        /// The kind of message.
         intent: Intent,
     },
-    /// The home of a bare name gave a message to this instance.
+    /// The home shard of a bare name routed a message to an instance.
     Routed {
         /// The message.
         message: MessageId,
@@ -40,56 +38,56 @@ pub enum Event {
     },
     /// A worker spawned a child.
     Spawned {
-        /// Who spawned it.
+        /// The parent.
         parent: Address,
         /// The child.
         child: Address,
         /// Its configuration.
         config: Body,
-        /// The call whose reply its end is.
+        /// The call that receives its result.
         call: Option<CallId>,
     },
     /// A message became a dead letter.
     DeadLetter {
         /// The message.
         message: Box<Message>,
-        /// What went wrong.
+        /// The error.
         cause: Failure,
     },
     /// A turn failed.
     Failed {
-        /// The instance that it happened to.
+        /// The instance.
         instance: Address,
-        /// What went wrong.
+        /// The error.
         failure: Failure,
-        /// What `fail` was given, or what was thrown.
+        /// The value passed to `fail` or thrown.
         value: Option<Data>,
-        /// When the instance goes on, in milliseconds of shard time; none where its run has ended.
+        /// When the instance continues, in milliseconds of shard time; `None` if its run has ended.
         restarts_at_ms: Option<u64>,
     },
     /// A reply came after its call had ended, and was dropped.
     Late {
-        /// Who had called.
+        /// The caller.
         to: Address,
-        /// What was answered.
+        /// The reply body.
         body: Body,
     },
     /// A line of `console.log`.
     Console {
         /// The instance that wrote it.
         instance: Address,
-        /// What it wrote.
+        /// The line.
         line: String,
     },
 }
 
 impl Shard {
-    /// Keeps from now on what happens, for [`Shard::take_events`].
+    /// Starts collecting events for [`Shard::take_events`].
     pub fn keep_events(&mut self) {
         self.workers.outbox.records.events.get_or_insert_default();
     }
 
-    /// What happened since the last call.
+    /// Returns the events since the last call.
     pub fn take_events(&mut self) -> Vec<Event> {
         self.workers
             .outbox
@@ -108,7 +106,6 @@ impl Records {
         }
     }
 
-    /// A worker sent a message.
     pub(in crate::shard) fn tell_sent(
         &mut self,
         from: &Address,
@@ -116,7 +113,7 @@ impl Records {
         to: Option<&Address>,
         (body, intent): (&Body, Intent),
     ) {
-        // That a call has ended is no message of the worker, nor that it asks whether it may begin.
+        // Withdrawals and requests to a limiter are internal, not messages of the worker.
         if !(matches!(intent, Intent::Withdraw(_)) || to.is_some_and(is_gate)) {
             self.happened(|| Event::Sent {
                 message,
@@ -128,7 +125,7 @@ impl Records {
         }
     }
 
-    /// What a turn wrote, and whether its reply came too late.
+    /// Emits the events for a turn's console output and for a late reply.
     pub(in crate::shard) fn tell_notes(&mut self, instance: &Instance, given: &Given, ran: &Ran) {
         let address = &instance.record.address;
         if let (true, TurnInput::Reply { body, .. }) = (ran.late, &given.input) {
@@ -149,7 +146,6 @@ impl Records {
         });
     }
 
-    /// A turn failed. `restarts_at_ms` says when the instance goes on.
     pub(in crate::shard) fn tell_failed(
         &mut self,
         instance: &Instance,

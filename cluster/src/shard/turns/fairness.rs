@@ -32,13 +32,13 @@ const POOLED_SURCHARGE: u64 = 1_800;
 const ROW_INSTRUCTIONS: u64 = 1_000;
 
 impl Records {
-    /// Instructions that the current command may spend on jobs.
+    /// Returns the instructions that the current command may spend on jobs.
     fn budget(&self) -> u64 {
         let most = self.limits.command_instructions;
         self.slice.or(self.share).unwrap_or(most).min(most)
     }
 
-    /// Rows that the current command may visit in a walk whose pages have at most `rows_max`.
+    /// Returns the number of rows that the current command may scan, at most `rows_max`.
     pub(in crate::shard) fn page_rows(&self, rows_max: usize) -> usize {
         let rows = |slice: u64| (slice / ROW_INSTRUCTIONS).clamp(1, rows_max as u64) as usize;
         self.slice.map_or(rows_max, rows)
@@ -66,7 +66,7 @@ impl Outbox {
         Some(owner.as_ref().unwrap_or(target).without_key())
     }
 
-    /// Whether a job has to go to its lane although the command has budget left.
+    /// Returns whether a job must go to its lane although the command has budget left.
     pub(crate) fn defers(&self, job: &Job) -> bool {
         if self.lanes.is_empty() && self.controls.is_empty() && self.records.quotas.is_empty() {
             return false;
@@ -95,7 +95,7 @@ impl Outbox {
         lanes.filter(|(lane, record)| self.can_run(lane, record))
     }
 
-    /// Whether the leader has to propose `Continue`.
+    /// Returns whether the leader must propose `Continue`.
     pub(in crate::shard) fn has_runnable_jobs(&self) -> bool {
         !self.queue.is_empty() || self.runnable_lanes().next().is_some()
     }

@@ -1,8 +1,8 @@
-//! The option `idle`: ends instances that receive nothing for a time.
+//! Implements the `idle` option, which ends instances that receive no messages for a given time.
 //!
-//! A message costs nothing, because the timer is only set again when it fires. The end is a step of history. Work in
-//! progress postpones the end, and a run that would leave something unfinished is cancelled instead of completed, so
-//! that its sagas are undone and nobody mistakes it for a success.
+//! A message costs nothing, because the timer is reset only when it fires. The end is a history step. Work in progress
+//! postpones it. A run that would leave work unfinished is cancelled instead of completed, so that its sagas are undone
+//! and it does not look like a success.
 
 use transport::{Address, HopKind};
 use vm::activity::Activity;
@@ -18,9 +18,9 @@ use crate::shard::{Records, ShardError, Workers};
 const SENDER_KEY: &str = "~idle";
 
 impl Workers {
-    /// Begins to watch an instance whose run begins.
+    /// Starts the idle timer of a new run.
     pub(in crate::shard) fn watch_idle(&mut self, instance: &mut Instance, facts: &WorkerFacts) {
-        // A reactive function ends when nobody reads it.
+        // A reactive function ends when it has no readers instead.
         let ends = !facts.daemon && !facts.reactive;
         let default_ms = self.outbox.records.limits.idle_ms.filter(|_| ends);
         if let Some(after_ms) = facts.idle_ms.or(default_ms) {
@@ -45,7 +45,7 @@ impl Workers {
         );
     }
 
-    /// The timer fired: the instance ends, or is looked at again later.
+    /// Handles the idle timer: ends the instance, or sets the timer again.
     pub(crate) fn end_if_idle(&mut self, address: &Address) -> Result<(), ShardError> {
         let Some((place, mut instance)) = self.take(address)? else {
             return Ok(());
@@ -88,7 +88,7 @@ impl Workers {
         Ok(())
     }
 
-    /// What a run is in the middle of, as far as the semantics in force take that into account.
+    /// Returns the run's work in progress, if the active semantics consider it.
     fn activity(&mut self, instance: &mut Instance) -> Result<Activity, ShardError> {
         if !self.outbox.records.idle_considers_work() {
             return Ok(Activity::default());
@@ -116,7 +116,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Ends a run that nobody needs any more, as a step of its history.
+    /// Completes an idle or unread run, and records that as a history step.
     pub(in crate::shard) fn end_in_silence(
         &mut self,
         instance: &mut Instance,
@@ -144,8 +144,8 @@ impl Records {
     }
 }
 
-/// When a delay of a loop ends that is too long for the loop to have had a round since the last input. Later rounds do
-/// not postpone the end, or a heartbeat would keep its run alive forever.
+/// Returns the end of a loop's delay that is too long for the loop to have iterated since the last input. Later
+/// iterations do not postpone the end, or a heartbeat would keep its run alive forever.
 fn end_of_long_delay(record: &InstanceRecord, activity: &Activity, after_ms: u64) -> Option<u64> {
     let idle_from_ms = record.heard_ms.saturating_add(after_ms);
     let delays = record.timers.iter().filter(|timer| {

@@ -1,8 +1,4 @@
-//! Instances that are ended from outside: by a client or by a worker.
-//!
-//! Before it: `Kill`, as a command or a parcel. After it: `ends`.
-//! Guarantees: a bare name means the one instance of a worker without `key`, as its home knows.
-//! Leaves to others: what becomes of what waits.
+//! Kills and cancels instances, on request of a client or a worker.
 
 use transport::{Address, Stamp};
 
@@ -14,8 +10,7 @@ use crate::shard::turns::turn::Given;
 use crate::shard::{Outbox, ShardError, Workers};
 
 impl Workers {
-    /// Ends an instance from outside: a run, or what a failed one keeps for the next. A bare name means the one
-    /// instance of a worker without `key`, as its home knows.
+    /// Kills a run, or discards the state that a failed run retains for the next one.
     pub(crate) fn kill(&mut self, kill: Kill) -> Result<(), ShardError> {
         let Some(target) = self.outbox.instance_meant(&kill.target)? else {
             return self.outbox.nothing_to_kill(kill);
@@ -29,7 +24,7 @@ impl Workers {
                 self.hot.put(place, instance);
                 return self.outbox.nothing_to_kill(kill);
             }
-            // Whoever watches it has heard of its end.
+            // The watcher was already notified when the run failed.
             instance.record.watcher = None;
             instance.record.snapshot = None;
         }
@@ -43,7 +38,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Cancels an instance for a worker, which may say how long that takes at most.
+    /// Cancels an instance, with an optional time limit for its undos.
     pub(crate) fn cancel_for(&mut self, cancel: Cancel) -> Result<(), ShardError> {
         let Cancel { kill, within_ms } = cancel;
         let Some(target) = self.outbox.instance_meant(&kill.target)? else {
@@ -63,7 +58,7 @@ impl Workers {
         }
     }
 
-    /// Sets the time at which a cancelled run ends whatever it has left to undo.
+    /// Sets the time at which a cancelled run ends even if its undos are incomplete.
     fn limit_undoing(&mut self, target: &Address, within_ms: u64) -> Result<(), ShardError> {
         let Some((place, instance)) = self.take(target)? else {
             return Ok(());
@@ -83,7 +78,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Ends a cancelled run that has not undone everything in its time.
+    /// Ends a cancelled run whose time limit has expired.
     pub(crate) fn end_overdue(&mut self, target: &Address, run: u64) -> Result<(), ShardError> {
         let Some((place, mut instance)) = self.take(target)? else {
             return Ok(());
@@ -107,7 +102,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Has a run end itself. A pause, or a rest after a failure, is over then.
+    /// Delivers a cancellation to a run, which also ends any pause or backoff.
     pub(crate) fn cancel(
         &mut self,
         target: &Address,
@@ -125,7 +120,8 @@ impl Workers {
 }
 
 impl Outbox {
-    /// The instance that an address means. At its home a bare name means the one instance of a worker without `key`.
+    /// Resolves an address to an instance. In its home shard, a bare name means the single instance of a worker without
+    /// `key`.
     pub(crate) fn instance_meant(
         &mut self,
         target: &Address,

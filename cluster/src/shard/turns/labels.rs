@@ -1,8 +1,7 @@
-//! Keeps by which labels an instance is found.
+//! Maintains the index of instances by label.
 //!
-//! Before it: turns, and whatever else changes a state. After it: `query::labels`.
-//! Guarantees: an instance is found by what its state was after its last turn, and by nothing else. What changes no label
-//! writes nothing, and a worker without labels costs nothing. Leaves to others: what the labels are (`vm`).
+//! The index reflects each instance's state after its last turn. A turn that changes no label writes nothing, and a
+//! worker without labels costs nothing.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -13,7 +12,7 @@ use crate::record::{InstanceRecord, LabelsRecord};
 use crate::shard::{Records, ShardError};
 
 impl Records {
-    /// Keeps the labels that a run has now.
+    /// Stores the run's current labels.
     pub(in crate::shard) fn label(
         &mut self,
         instance: &InstanceRecord,
@@ -25,7 +24,7 @@ impl Records {
         }
     }
 
-    /// The same where another run or program was there before: its labels go.
+    /// Like [`Records::label`], but always replaces the labels of the previous run or program.
     pub(in crate::shard) fn label_anew(
         &mut self,
         instance: &InstanceRecord,
@@ -35,7 +34,7 @@ impl Records {
         self.set_labels(instance, &now.unwrap_or_default())
     }
 
-    /// What a run says. A panic costs it its labels, as it costs a turn: here it would stop the shard on each node.
+    /// Computes a run's labels. A panic becomes a label error, because it would otherwise stop the shard on every node.
     fn labels_of(&self, run: &mut dyn Run) -> Option<LabelsRecord> {
         let said = catch_unwind(AssertUnwindSafe(|| run.labels(&self.limits.turn)));
         said.unwrap_or_else(|_| {

@@ -1,10 +1,8 @@
-//! Messages that an instance cannot take yet: in a delay, while it rests after a failure, or where no
-//! branch wants them yet.
+//! Mailboxes hold the messages that an instance cannot accept yet: during a delay, pause or backoff, or until a branch
+//! matches them.
 //!
-//! Before it: `deliver`. After it: `turn`, in the order of arrival, or the next run (`first_messages`).
-//! Guarantees: messages are offered in order, and again from the first whenever the instance waits for
-//! something else; what does not fit becomes a dead letter; the messages are in the store, so that a full
-//! mailbox costs no memory. Leaves to others: refusing at the door.
+//! Messages are offered in order, and again from the first whenever the instance's waits change. They live in the
+//! store, so a full mailbox costs no memory. Messages beyond the limit become dead letters.
 
 use transport::Address;
 
@@ -53,7 +51,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Keeps a message that no branch of the instance wants yet, at its place.
+    /// Keeps a deferred message in the mailbox, at its original position.
     pub(crate) fn mailbox_keep(
         &mut self,
         place: Place,
@@ -66,7 +64,7 @@ impl Workers {
             return Ok(());
         };
         let Some(number) = given.number else {
-            // It was handed over past an empty mailbox, and has been offered with that.
+            // The message bypassed an empty mailbox, and has thereby been offered.
             record.mailbox.offered = record.mailbox.next + 1;
             return self.mailbox_put(place, instance, message);
         };
@@ -79,7 +77,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Gives an instance the oldest message of its mailbox that it was not offered yet.
+    /// Delivers the oldest mailbox message that has not been offered yet.
     pub(crate) fn wake(&mut self, address: &Address) -> Result<(), ShardError> {
         let Some((place, mut instance)) = self.take(address)? else {
             return Ok(());
@@ -110,7 +108,7 @@ impl Workers {
 }
 
 impl Records {
-    /// Puts a message that was taken back to its place, to be offered again.
+    /// Returns a message to its position in the mailbox, to be offered again.
     pub(in crate::shard) fn mailbox_return(
         &mut self,
         instance: &mut Instance,
@@ -125,7 +123,7 @@ impl Records {
         record.mailbox.waiting += 1;
     }
 
-    /// Takes the oldest message that was not offered yet, with its number.
+    /// Removes and returns the oldest message that has not been offered yet, with its number.
     pub(crate) fn mailbox_take(
         &mut self,
         instance: &mut Instance,
@@ -160,7 +158,7 @@ impl Records {
 }
 
 impl Outbox {
-    /// Queues a wake-up where messages wait and the instance can take one, or its next run can.
+    /// Queues a wake-up if the mailbox has messages that the instance or its next run can accept.
     pub(crate) fn queue_wake(&mut self, instance: &mut Instance) {
         let waiting = instance.record.mailbox.has_more();
         let has_ended = instance.record.status != InstanceStatus::Running;

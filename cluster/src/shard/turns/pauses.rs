@@ -1,9 +1,7 @@
-//! Instances that were told to hold still: they keep their mailbox and take nothing.
+//! Pauses and resumes instances.
 //!
-//! Before it: `Pause`. After it: the turns that waited.
-//! Guarantees: while it holds still an instance takes no turn; its timers stay due and its replies are kept;
-//! when it goes on they come first, in order, and then its mailbox. It ends by a kill as ever.
-//! Leaves to others: what waits (`mailbox`, `answers`, `ends`).
+//! A paused instance runs no turns, but can be killed. Its replies and due timers are held, and on resume they are
+//! delivered before its mailbox.
 
 use transport::Address;
 
@@ -11,7 +9,7 @@ use crate::record::InstanceStatus;
 use crate::shard::{ShardError, Workers};
 
 impl Workers {
-    /// Whether an instance is that of a reactive function.
+    /// Returns whether the instance is a reactive function.
     pub(crate) fn computes(&mut self, address: &Address) -> Result<bool, ShardError> {
         let Some((place, instance)) = self.take(address)? else {
             return Ok(false);
@@ -21,7 +19,7 @@ impl Workers {
         computes
     }
 
-    /// Lets an instance hold still, or go on. Nothing changes where it does so already.
+    /// Pauses or resumes an instance. Does nothing if it is already in that state.
     pub(crate) fn pause(&mut self, address: &Address, paused: bool) -> Result<(), ShardError> {
         let Some((place, mut instance)) = self.take(address)? else {
             return Ok(());
@@ -32,7 +30,7 @@ impl Workers {
             return Ok(());
         }
         instance.record.is_paused = paused;
-        // Silence that was asked for is none.
+        // Time spent paused does not count as idle.
         instance.record.heard_ms = self.outbox.records.now_ms;
         match paused {
             true => {

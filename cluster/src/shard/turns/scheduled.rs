@@ -1,11 +1,10 @@
-//! Runs of a schedule whose ends its name's home waits for: with `overlap: "skip"` a time starts none while one works.
+//! Tracks the active runs of a schedule in the name's home shard, for `overlap: "skip"` and ordered starts.
 //!
-//! Before it: `schedules`. After it: a start whose end is the reply to a call, as for children (`runs::answers::called`).
-//! Guarantees: whatever ends a run makes room for the next one, and so does a run that could not be started.
-//! Leaves to others: which times are due.
+//! A run is started like a called child, so the schedule is notified however it ends, even if it cannot start.
 //!
-//! The runs of different times live in different shards, so they would reach the gate of a `limit` in any order. If the
-//! worker has one, its due runs are started one by one: each when the gate has queued the one before, or that has ended.
+//! The runs of different times live in different shards, so they would reach the limiter of a `limit` in any order. If
+//! the worker has one, its due runs start one by one: each when the limiter has queued the previous one, or that has
+//! ended.
 
 use serde::{Deserialize, Serialize};
 use transport::{Address, ShardId, Stamp};
@@ -18,13 +17,13 @@ use crate::message::{Body, Called, Message, Parcel, ProgramId, Spawn};
 use crate::query::scheduled_run;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
-/// Stands for the run that calls, in the calls of schedules. Ids of runs are hashes, so none is equal.
+/// The run id in the calls of schedules. Real run ids are hashes, so none equals it.
 const CLOCK: [u8; 16] = *b"troupe/schedules";
 
-/// Stands for the run that is on its way to the gate, in keys and calls. No schedule has this time.
+/// The time that denotes the run in transit to the limiter, in keys and calls. No schedule has this time.
 const IN_TRANSIT: u64 = 0;
 
-/// How long the next due run waits for the one in transit at most, if something else makes it look.
+/// How long the run in transit blocks the next due run. It is checked only when another run becomes due.
 const TRANSIT_MS_MAX: u64 = 60_000;
 
 /// A run that waits to be started, or is in transit.
@@ -36,13 +35,13 @@ struct DueRun {
     since_ms: u64,
 }
 
-/// Whether a call is that of a schedule.
+/// Returns whether a schedule made this call.
 pub(in crate::shard) fn is_of_clock(call: CallId) -> bool {
     call.run == CLOCK
 }
 
 impl Outbox {
-    /// Starts the run of a time. Returns false if it is skipped because that of another time works.
+    /// Starts the run for a time. Returns false if it is skipped because another run is active.
     pub(super) fn start_alone(
         &mut self,
         name: &Address,
@@ -63,7 +62,7 @@ impl Outbox {
         Ok(true)
     }
 
-    /// Starts the run of a time, unless there is one.
+    /// Starts the run for a time, unless it exists.
     pub(in crate::shard) fn start_scheduled(
         &mut self,
         name: &Address,
@@ -88,7 +87,7 @@ impl Outbox {
         }
     }
 
-    /// Whether the runs of a schedule have to reach the gate of its worker in the order of their times.
+    /// Returns whether the runs of a schedule must reach their limiter in time order.
     pub(super) fn starts_in_order(
         &mut self,
         name: &Address,
@@ -118,7 +117,7 @@ impl Outbox {
         self.start_watched(due.run, due.program, keys::number_of(&key)?)
     }
 
-    /// Waits for no run in transit any more. After the loss of a quorum its notification may never arrive.
+    /// Stops waiting for runs in transit. After the loss of a quorum their notifications may never arrive.
     pub(in crate::shard) fn resume_due_runs(&mut self) -> Result<(), ShardError> {
         for (key, bytes) in crate::shard::scan_all(&*self.records.store, keys::DUE_RUN)? {
             if keys::number_of(&key)? == IN_TRANSIT {
@@ -129,7 +128,8 @@ impl Outbox {
         Ok(())
     }
 
-    /// A gate has queued a run. If its key is a time, notifies the schedule that may have started it.
+    /// Notifies the schedule that may have started a run that a limiter has queued it. Applies only if the run's key is
+    /// a time.
     pub(in crate::shard) fn notify_schedule(
         &mut self,
         run: &Address,
@@ -176,7 +176,7 @@ impl Outbox {
 }
 
 impl Workers {
-    /// The run of a time has ended, could not be started, or is queued at its gate.
+    /// Handles the notice that a scheduled run has ended, could not start, or is queued at its limiter.
     pub(super) fn scheduled_ended(
         &mut self,
         call: CallId,
@@ -227,14 +227,14 @@ impl Records {
         self.store.put(&keys::scheduled(run, time_ms), bytes);
     }
 
-    /// The times of a schedule start no runs from now on.
+    /// Stops a schedule from starting runs.
     pub(in crate::shard) fn pause_schedule(&mut self, name: &Address) {
         let bytes = keys::encode_record(name);
         self.meta.link(keys::PAUSED_SCHEDULE, &bytes);
         self.store.put(&keys::paused_schedule(name), bytes);
     }
 
-    /// They do again.
+    /// Lets a schedule start runs again.
     pub(in crate::shard) fn resume_schedule(&mut self, name: &Address) -> Result<(), ShardError> {
         let key = keys::paused_schedule(name);
         if self.store.get(&key)?.is_some() {
@@ -243,7 +243,7 @@ impl Records {
         Ok(())
     }
 
-    /// Waits for no run of a shard that may have forgotten it, or of any shard where this one may have forgotten an end.
+    /// Stops tracking runs after a recovery: those in the recovered shard, or all if this shard was recovered.
     pub(in crate::shard) fn forget_scheduled(
         &mut self,
         of: Option<ShardId>,

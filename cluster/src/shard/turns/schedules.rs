@@ -1,10 +1,7 @@
-//! Runs that the clock starts: the option `schedule` of a worker.
+//! Implements the `schedule` option, which starts runs at given times. Each run's key is its time.
 //!
-//! Before it: `Activate`, which gives a name its schedule at the name's home, and the timer. After it: a
-//! start like any other, of the instance whose key is the time.
-//! Guarantees: each time of a schedule starts one run at most, through restarts and elections, because the
-//! next time is part of the state; what was missed is told by shard time, never by a node's clock.
-//! Leaves to others: reading crons (`vm`), waking up in time (the leader's driver).
+//! The next time is part of the state, so each time starts at most one run, despite restarts and elections. Missed
+//! times are determined by shard time, never by a node's clock.
 
 mod missed;
 
@@ -17,11 +14,11 @@ use crate::record::{MissReason, Tick};
 use crate::shard::state::timers::TimerKind;
 use crate::shard::{Outbox, ShardError, Workers};
 
-/// Runs that one job starts at most. The next missed time is due at once again.
+/// The maximum number of runs that one job starts. The next missed time is then due immediately.
 const STARTS_PER_JOB: usize = 100;
 
 impl Workers {
-    /// Takes the timer of a name away, which another program or none serves now.
+    /// Cancels the schedule timer of a name that was redeployed or undeployed.
     pub(crate) fn unschedule(&mut self, tick: Option<Tick>) {
         if let Some(tick) = tick {
             self.timers.cancel(
@@ -68,7 +65,7 @@ impl Workers {
         }
     }
 
-    /// A time of the schedule of a name has come: starts what is due, and waits for the next time.
+    /// Starts the due runs of a schedule, and sets the timer for its next time.
     pub(crate) fn tick_schedule(&mut self, name: &Address) -> Result<(), ShardError> {
         let due = self.outbox.programs.tick(name);
         let Some(tick) = due.filter(|tick| tick.next_ms <= self.outbox.records.now_ms) else {
@@ -159,8 +156,8 @@ impl Outbox {
     }
 }
 
-/// The times from `first_ms` on for which runs are started at `now_ms`, in order, [`STARTS_PER_JOB`] at most.
-/// A time is missed where it is more than `grace_ms` ago.
+/// Returns up to [`STARTS_PER_JOB`] times from `first_ms` that get a run at `now_ms`, in order. A time counts as missed
+/// if it is more than `grace_ms` ago.
 fn due_times(schedule: &Schedule, first_ms: u64, now_ms: u64, grace_ms: u64) -> Vec<u64> {
     let first_ms = match schedule.missed {
         Missed::All => Some(first_ms),

@@ -1,9 +1,7 @@
-//! One turn of one instance, from its input to its record in history.
+//! Executes one turn of an instance, from its input to its history record.
 //!
-//! Before it: `deliver`, timers, starts. After it: `effects`, and `ends` where the run ended or
-//! failed. Guarantees: a turn that traps or panics changes nothing but history, dead letters and the
-//! failure count; a panic inside the engine stays inside the turn.
-//! Leaves to others: executing (`engine`).
+//! A turn that traps or panics changes nothing but history, dead letters and the failure count. A panic in the engine
+//! is contained in the turn.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -20,19 +18,19 @@ use crate::record::{Failure, InstanceRecord, TurnInput, TurnOutcome};
 use crate::shard::state::hot::{Instance, Place};
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
-/// What a turn is given.
+/// The input of a turn, with its stamp and delivery details.
 pub(crate) struct Given {
     pub stamp: Stamp,
     pub input: TurnInput,
     pub hops: u32,
-    /// The number of a message that was in the mailbox, where it goes back when it is not wanted yet.
+    /// The mailbox position of the message, to which it returns if it is deferred.
     pub number: Option<u64>,
-    /// Whether it is a message that has begun this run.
+    /// Whether the message started this run.
     pub has_begun: bool,
 }
 
 impl Given {
-    /// An input of the shard's own, or one that nobody sent.
+    /// Wraps an input that is not a message.
     pub(crate) fn input(stamp: Stamp, input: TurnInput) -> Given {
         Given {
             stamp,
@@ -68,7 +66,7 @@ impl Given {
         }
     }
 
-    /// The same for a worker that may answer whoever sent it: to a client that is no error.
+    /// Marks a client's message as a call, so that replying to it is not an error.
     fn for_anybody(mut self) -> Given {
         if let TurnInput::Message {
             from: None, call, ..
@@ -79,7 +77,7 @@ impl Given {
         self
     }
 
-    /// The message again, for the instance that was given it.
+    /// Converts the input back to a message for the instance `to`.
     pub(crate) fn as_message(&self, to: &transport::Address) -> Option<Message> {
         let (from, body, intent) = match &self.input {
             TurnInput::Message { from, body, call } => {
@@ -168,7 +166,7 @@ impl Workers {
         }
         if ran.late && vm::semantics::resets_failures_after_progress(self.outbox.records.semantics)
         {
-            // What an earlier run asked for says nothing of how this one does.
+            // A late reply to an earlier call says nothing about the health of this run.
             instance.record.failures = failures;
         }
         self.outbox.records.keep_frame(&instance);
@@ -203,7 +201,7 @@ impl Workers {
 }
 
 impl Records {
-    /// Notifies those who wait for a turn, if the shard is observed.
+    /// Announces a turn, if the shard is observed.
     fn announce_turn(
         &mut self,
         record: &InstanceRecord,
@@ -226,7 +224,7 @@ impl Records {
         }
     }
 
-    /// What a message gives to a turn. Before version 2 a reply to a client failed the turn.
+    /// Converts a message to the input of a turn. Before version 2, a reply to a client failed the turn.
     pub(in crate::shard) fn given(&self, message: Message) -> Given {
         let given = Given::message(message);
         match self.leaves_to_next() {
@@ -270,12 +268,12 @@ impl Records {
         })
     }
 
-    /// Whether a step is kept so that the store takes it, whatever a script fails or is started with.
+    /// Returns whether steps are truncated to fit the store, regardless of a script's error or initial state.
     pub(in crate::shard) fn bounds_steps(&self) -> bool {
         vm::semantics::bounds_steps(self.semantics)
     }
 
-    /// Chance of a turn: the entry's, told apart by the step. The engine mixes the run id in.
+    /// Derives a turn's seed from the entry's entropy and the step. The engine mixes in the run id.
     fn seed(&self, step: u64) -> [u8; 16] {
         let mut seed = self.entropy;
         for (byte, mix) in seed.iter_mut().zip(step.to_le_bytes()) {
@@ -284,7 +282,7 @@ impl Records {
         seed
     }
 
-    /// The stamp of an input that is no message: a timer, or the start by a message.
+    /// Creates the stamp of an input that is not a message: a timer, or the start that a message causes.
     pub(crate) fn input_stamp(
         &mut self,
         record: &InstanceRecord,
@@ -303,8 +301,8 @@ impl Records {
         }
     }
 
-    /// What the ids of a run's messages are made of. The number of the run stands for where in the
-    /// log it began: it grows alike, and does not depend on how commands were batched.
+    /// Returns the origin from which a run's message ids derive. It uses the run number instead of a log index, because
+    /// that also increases but does not depend on batching.
     pub(crate) fn run_origin(&self, run_number: u64) -> RunOrigin {
         RunOrigin {
             cluster: self.identity.cluster,
@@ -324,10 +322,10 @@ impl Outbox {
         let id = instance.record.program;
         self.programs
             .get(&*self.records.store, id)?
-            .ok_or_else(|| corrupt(&instance.record, "its program is not there"))
+            .ok_or_else(|| corrupt(&instance.record, "its program is missing"))
     }
 
-    /// An instance is told something: its run is loaded, and its silence is over.
+    /// Loads the run and resets its idle time. Modifies the record.
     pub(crate) fn hear(&mut self, instance: &mut Instance) -> Result<(), ShardError> {
         self.load_run(instance)?;
         instance.record.heard_ms = self.records.now_ms;
@@ -341,7 +339,10 @@ impl Outbox {
         }
         let program = self.program_of(instance)?;
         let Some(snapshot) = &instance.record.snapshot else {
-            return Err(corrupt(&instance.record, "a running run has no snapshot"));
+            return Err(corrupt(
+                &instance.record,
+                "the running instance has no snapshot",
+            ));
         };
         let run = program
             .resume(snapshot)

@@ -1,10 +1,8 @@
-//! Crashes: what is there afterwards is a prefix of the units, at least up to what was flushed.
-//!
-//! Before it: `store_conformance!`. After it: nothing.
+//! Tests that a crash preserves a prefix of the units, including all flushed ones.
 
 use super::*;
 
-/// What was flushed is there when the node starts again, and the store goes on from it.
+/// Flushed units survive a restart, and the store continues from them.
 pub fn flushed_units_survive_a_reopening(subject: &mut impl Subject) {
     let mut index = 0;
     for round in 0..5_u64 {
@@ -59,8 +57,8 @@ pub fn a_crash_leaves_a_prefix_of_the_units(subject: &mut impl Subject, seed: u6
     }
 }
 
-/// A unit of which any part can be told apart: `first` and `last` name the unit, and one key per
-/// unit counts them.
+/// Writes a unit that reveals partial application: `first` and `last` name the unit, and one key links it to the
+/// previous one.
 fn write_unit(store: &mut dyn StateStore, random: &mut Random) {
     let before = store.committed();
     let index = before + 1 + random.below(3);

@@ -1,6 +1,4 @@
-//! Random work on one group, compared with plain maps: one per unit that a crash may go back to.
-//!
-//! Before it: `store_conformance!`. After it: nothing.
+//! Compares random operations on one group with a model: one map for each unit that a crash may revert to.
 
 use std::sync::Arc;
 
@@ -11,19 +9,19 @@ use crate::store::{StateReader, StoreView};
 /// How many steps one run takes.
 const STEPS: usize = 1500;
 
-/// A store with what it should hold.
+/// A store and its expected content.
 struct Run {
     store: Option<Box<dyn StateStore>>,
     reader: Arc<dyn StateReader>,
-    /// What the store should show, open unit included.
+    /// The expected content, including the open unit.
     open: Model,
-    /// What each unit left that a crash may go back to, oldest first; the last is the newest.
+    /// The content after each unit that a crash may revert to, oldest first.
     units: Vec<(u64, Model)>,
     views: Vec<(Box<dyn StoreView>, Model)>,
     random: Random,
 }
 
-/// Puts, deletes, commits, rollbacks, flushes, scans, views, replacements and crashes by chance.
+/// Performs random puts, deletes, commits, rollbacks, flushes, scans, views, replacements and crashes.
 pub fn random_work_equals_the_model(subject: &mut impl Subject, seed: u64) {
     println!("seed {seed}");
     let store = subject.stores().open(GROUP).unwrap();
@@ -59,7 +57,7 @@ impl Run {
         self.units.last().unwrap()
     }
 
-    /// Few keys, so that changes meet; some are prefixes of others.
+    /// Returns one of a few keys, so that changes collide. Some are prefixes of others.
     fn key(&mut self) -> Bytes {
         let number = self.random.below(40);
         let length = 1 + self.random.below(3) as usize;

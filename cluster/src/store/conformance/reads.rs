@@ -1,10 +1,8 @@
-//! Reads: layers merged in order in both directions, odd ranges, and views that stand still.
-//!
-//! Before it: `store_conformance!`. After it: nothing.
+//! Tests of reads: merged layers in both directions, unusual ranges, and immutable views.
 
 use super::*;
 
-/// A store whose keys lie in three layers: durable, committed, open.
+/// Returns a store with keys in three layers: durable, committed and open.
 fn layered(subject: &mut impl Subject) -> Box<dyn StateStore> {
     let mut store = subject.stores().open(GROUP).unwrap();
     for key in ["a", "b", "c", "d", "e"] {
@@ -25,7 +23,7 @@ fn layered(subject: &mut impl Subject) -> Box<dyn StateStore> {
     store
 }
 
-/// Each layer hides what lies below it, in both directions, whatever the limit.
+/// Each layer hides the ones below it, in both directions and with any limit.
 pub fn scans_merge_all_layers_in_order(subject: &mut impl Subject) {
     let store = layered(subject);
     let all = vec![
@@ -64,7 +62,7 @@ pub fn scans_merge_all_layers_in_order(subject: &mut impl Subject) {
     assert_eq!(content(&*store.reader()), committed);
 }
 
-/// A deletion hides a key in every state of its layers, and a put after it shows.
+/// A deletion hides a key whether or not either is flushed, and a later put is visible.
 pub fn deletes_hide_what_lies_below(subject: &mut impl Subject) {
     let mut store = subject.stores().open(GROUP).unwrap();
     let mut index = 0;
@@ -93,7 +91,7 @@ pub fn deletes_hide_what_lies_below(subject: &mut impl Subject) {
     assert_eq!(content(&*store), vec![pair("key", "again")]);
 }
 
-/// Ranges that are empty, turned around, or open at their end.
+/// Scans handle empty, inverted and unbounded ranges.
 pub fn empty_and_odd_ranges(subject: &mut impl Subject) {
     let store = layered(subject);
     let reader = store.reader();
@@ -112,7 +110,7 @@ pub fn empty_and_odd_ranges(subject: &mut impl Subject) {
     }
 }
 
-/// Pages by bytes meet every pair once, large pairs included.
+/// Paging by bytes returns every pair once, including large ones.
 pub fn pages_of_a_view_cover_it_all(subject: &mut impl Subject) {
     let mut store = subject.stores().open(GROUP).unwrap();
     let view = store.reader().view().unwrap();
@@ -149,7 +147,7 @@ pub fn pages_of_a_view_cover_it_all(subject: &mut impl Subject) {
     }
 }
 
-/// A view stands still while its group goes on.
+/// A view does not change while its group does.
 pub fn views_do_not_see_later_writes(subject: &mut impl Subject) {
     let mut store = subject.stores().open(GROUP).unwrap();
     put(&mut *store, "a", "1");

@@ -1,6 +1,4 @@
-//! Replacements: all or nothing, durable when they return, unseen by views.
-//!
-//! Before it: `store_conformance!`. After it: nothing.
+//! Tests that a replacement is atomic, durable on return, and invisible to existing views.
 
 use super::*;
 
@@ -15,7 +13,7 @@ fn store_at_7(subject: &mut impl Subject) -> Box<dyn StateStore> {
     store
 }
 
-/// A source that fails or is out of order leaves the old content, open unit aside.
+/// A failing or unordered source leaves the old content and discards the open unit.
 pub fn a_replacement_is_all_or_nothing(subject: &mut impl Subject) {
     let mut store = store_at_7(subject);
     let old = vec![pair("a", "old"), pair("b", "newer")];
@@ -43,7 +41,8 @@ pub fn a_replacement_is_all_or_nothing(subject: &mut impl Subject) {
     assert_eq!((store.committed(), content(&*store)), (7, old));
 }
 
-/// A replacement shows at once to store and readers, whatever was unflushed; views keep the old.
+/// A replacement is immediately visible to the store and its readers, despite unflushed units. Views keep the old
+/// content.
 pub fn a_replacement_switches_readers_but_not_views(subject: &mut impl Subject) {
     let mut store = store_at_7(subject);
     let reader = store.reader();
@@ -71,7 +70,7 @@ pub fn a_replacement_switches_readers_but_not_views(subject: &mut impl Subject) 
     );
 }
 
-/// A replacement is durable when it returns, again and again, also an empty one.
+/// Every replacement is durable on return, including an empty one.
 pub fn a_replacement_survives_a_crash(subject: &mut impl Subject) {
     let mut store = store_at_7(subject);
     for round in 0..4_u64 {

@@ -1,11 +1,9 @@
-//! Units: visible at once and whole, forgotten whole, refused with a reason; groups side by side.
-//!
-//! Before it: `store_conformance!`. After it: nothing.
+//! Tests of commits, rollbacks, and the independence and removal of groups.
 
 use super::*;
 use crate::store::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 
-/// Commits show at once, in order, and to readers only whole.
+/// Commits are visible immediately and in order, and readers see only whole units.
 pub fn units_are_visible_at_once_and_whole(subject: &mut impl Subject) {
     let mut store = subject.stores().open(GROUP).unwrap();
     let reader = store.reader();
@@ -30,7 +28,7 @@ pub fn units_are_visible_at_once_and_whole(subject: &mut impl Subject) {
     assert_eq!(store.unflushed_bytes(), 0);
 }
 
-/// A rollback forgets the open unit and nothing else.
+/// A rollback discards only the open unit.
 pub fn an_open_unit_can_be_forgotten(subject: &mut impl Subject) {
     let mut store = subject.stores().open(GROUP).unwrap();
     put(&mut *store, "kept", "1");
@@ -46,7 +44,7 @@ pub fn an_open_unit_can_be_forgotten(subject: &mut impl Subject) {
     assert_eq!(content(&*store), vec![pair("kept", "1")]);
 }
 
-/// Indexes that do not grow and pairs outside the limits are refused, and nothing happens.
+/// A non-increasing index or an oversized pair fails the commit and changes nothing.
 pub fn a_refused_commit_leaves_the_unit_open(subject: &mut impl Subject) {
     let mut store = subject.stores().open(GROUP).unwrap();
     store.commit(5).unwrap();
@@ -108,7 +106,7 @@ pub fn groups_are_independent(subject: &mut impl Subject) {
     );
 }
 
-/// A removal closes what is open, and the group begins anew.
+/// A removal closes the open store, and the group starts empty.
 pub fn a_removed_group_is_closed_and_empty(subject: &mut impl Subject) {
     let mut store = subject.stores().open(GROUP).unwrap();
     let mut other = subject.stores().open(GroupId(2)).unwrap();
@@ -146,7 +144,7 @@ pub fn a_removed_group_is_closed_and_empty(subject: &mut impl Subject) {
     assert!(!subject.stores().groups().unwrap().contains(&GROUP));
 }
 
-/// What is set aside survives as evidence, twice over, while the group begins anew.
+/// Set-aside content survives as read-only evidence, while the group starts empty.
 pub fn what_is_set_aside_is_kept_and_only_read(subject: &mut impl Subject) {
     assert!(!subject.stores().set_aside(GROUP).unwrap(), "nothing there");
     for round in 1..=3_u64 {
@@ -186,7 +184,7 @@ pub fn what_is_set_aside_is_kept_and_only_read(subject: &mut impl Subject) {
     assert!(subject.stores().groups().unwrap().is_empty());
 }
 
-/// A closing ends an opening before it is dropped; the drop then changes nothing.
+/// A closed store can be reopened, and dropping the old handle changes nothing.
 pub fn a_closed_store_makes_way_for_the_next(subject: &mut impl Subject) {
     let mut store = subject.stores().open(GROUP).unwrap();
     put(&mut *store, "flushed", "1");

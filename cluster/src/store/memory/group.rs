@@ -1,7 +1,5 @@
-//! What a node in memory keeps of one group: its durable content, and the units above it.
-//!
-//! Before it: the handles of `memory`. After it: nothing. Guarantees: the live content is always
-//! the durable one with the pending units over it, oldest first. Leaves to others: locking.
+//! The in-memory content of one group. The live content always equals the durable content with the pending units
+//! applied in order.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -20,18 +18,18 @@ pub(super) struct Committed {
 /// One group of one node.
 #[derive(Debug, Default)]
 pub(super) struct Group {
-    /// Raised by a crash or a removal; handles of an older number are fenced.
+    /// Incremented by a crash or a removal, which fences older handles.
     pub(super) incarnation: u64,
     pub(super) open: bool,
     pub(super) poisoned: Option<Arc<str>>,
-    /// What survives a crash for certain.
+    /// The content that always survives a crash.
     pub(super) durable: Arc<BTreeMap<Bytes, Bytes>>,
     pub(super) flushed: u64,
     /// Units that a crash may lose, oldest first.
     pub(super) pending: VecDeque<Committed>,
     /// Bytes of keys and values in them.
     pub(super) pending_bytes: u64,
-    /// What readers see.
+    /// The content that readers see.
     pub(super) live: BTreeMap<Bytes, Bytes>,
     pub(super) committed: u64,
 }
@@ -60,7 +58,7 @@ impl Group {
         if count == 0 || self.poisoned.is_some() {
             return;
         }
-        // Views hold the content of before; where there is one, this copies.
+        // This copies the content if a view still holds it.
         let durable = Arc::make_mut(&mut self.durable);
         for unit in self.pending.drain(..count) {
             apply(durable, &unit.changes);
@@ -70,7 +68,7 @@ impl Group {
         assert!(self.flushed <= self.committed, "flushed past the last unit");
     }
 
-    /// Forgets what is not durable, and fences the handles.
+    /// Discards unflushed units and fences the handles.
     pub(super) fn restart(&mut self) {
         self.incarnation += 1;
         self.open = false;

@@ -1,4 +1,4 @@
-//! The model in memory under the suite of the port, and what only it can do.
+//! Runs the conformance suite on the in-memory store, and tests its fault injection.
 
 use super::*;
 use crate::store::conformance::Subject;
@@ -24,7 +24,7 @@ impl Subject for Memory {
 
 #[expect(
     clippy::disallowed_methods,
-    reason = "a seed from outside runs a failure again"
+    reason = "a seed from the environment reproduces a failure"
 )]
 fn seed() -> u64 {
     let given = std::env::var("TROUPE_SEED").ok();
@@ -85,7 +85,7 @@ fn a_failed_disk_refuses_commits_and_keeps_what_was_flushed() {
     assert!(refused.to_string().contains("no space left"));
     assert!(store.flush().is_err());
     assert_eq!((store.flushed(), store.committed()), (7, 10));
-    assert!(store.get(b"key").unwrap().is_some(), "reads go on");
+    assert!(store.get(b"key").unwrap().is_some(), "reads still work");
     stores.crash(1);
     let mut store = stores.open(GROUP).unwrap();
     assert_eq!(store.committed(), 7);

@@ -1,4 +1,4 @@
-//! Programs, names, daemons, limits, checkpoints.
+//! Tests of programs, names, daemons, limits and checkpoints.
 
 use super::*;
 use crate::codes;
@@ -81,7 +81,11 @@ fn a_name_that_is_taken_away_is_a_service_until_it_is_given_again() {
         matches!(found.unwrap().fate, MessageFate::Service { .. })
     };
     receipt(bench.send("Counter/runs", &[Do::Add(1)]));
-    assert_eq!(bench.count("Counter/runs"), 2, "what runs goes on");
+    assert_eq!(
+        bench.count("Counter/runs"),
+        2,
+        "a running instance continues"
+    );
     for to in ["Counter/ended", "Counter/new", "Counter"] {
         let sent = receipt(bench.send(to, &[Do::Key("bare".into()), Do::Add(5)]));
         assert!(waits(&bench, &sent), "{to}");

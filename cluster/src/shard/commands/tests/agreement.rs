@@ -1,4 +1,4 @@
-//! Verdicts on checkpoints: recorded, chained, and what a shard without a majority does.
+//! Tests of checkpoint verdicts, and of shards without a majority.
 
 use super::random::{Log, Random, for_seeds};
 use super::*;
@@ -65,11 +65,7 @@ fn without_a_majority_nothing_is_taken_until_one_is_settled() {
     );
     assert_ne!(bench.shard.rebuild_actions().unwrap(), []);
     bench.one(Command::TimerFired);
-    assert_eq!(
-        bench.count("Counter/a"),
-        1,
-        "what was owed before is still owed"
-    );
+    assert_eq!(bench.count("Counter/a"), 1, "the pending timer still fires");
 }
 
 #[test]
@@ -101,8 +97,8 @@ fn checkpoints_say_the_same_wherever_entries_are_split_and_replicas_began_anew()
     });
 }
 
-/// What a replica says at each checkpoint and at the end, that begins anew from its store after
-/// every so many entries.
+/// Returns a replica's hash at each checkpoint and at the end. The replica reopens its store every `reopen_after`
+/// entries.
 fn hashes(entries: &[Entry], reopen_after: usize) -> Vec<StateHash> {
     let stores = MemoryStores::new(FlushMode::EveryUnits(1));
     let open = || {

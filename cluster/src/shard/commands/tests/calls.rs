@@ -1,4 +1,4 @@
-//! Calls and replies of real scripts: inside a shard, between shards, and to external services.
+//! Tests of calls and replies within a shard, between shards, and to external services.
 
 use super::scripts::{bench, body, deploy, say};
 use super::waits::output;
@@ -40,7 +40,7 @@ pub(super) fn last(bench: &Bench, of: &str) -> HistoryRecord {
     history(bench, of).pop().unwrap()
 }
 
-/// Runs the history of an instance of a script again.
+/// Replays the history of a script's instance.
 pub(super) fn replay(bench: &Bench, of: &str, name: &str, source: &str) -> Replayed {
     let source = vm::Source::new(name, source);
     let compiled = compiler::compile(&source, &vm::BuildLimits::default()).unwrap();
@@ -62,7 +62,7 @@ impl Pair {
         Pair::with_hot(sources, 0)
     }
 
-    /// With so many instances in memory at a time.
+    /// Creates the pair with a cache budget of `hot` bytes.
     pub(super) fn with_hot(sources: &[(&str, &str)], hot: usize) -> Pair {
         let shard = |number: u32| {
             let mut bench = Bench::of(2);
@@ -88,7 +88,7 @@ impl Pair {
         Pair([shard(0), shard(1)])
     }
 
-    /// Carries parcels until there are none. `again` gives every batch twice, as a bus may.
+    /// Delivers parcels until none is left. `again` delivers every batch twice, as a bus may.
     pub(super) fn settle(&mut self, again: bool) {
         loop {
             let mut carried = false;
@@ -109,7 +109,7 @@ impl Pair {
                         self.0[1 - source].one(deliver.clone());
                     }
                     let Outcome::ChannelExpects(next) = self.0[1 - source].one(deliver) else {
-                        panic!("the batch was refused");
+                        panic!("the batch was rejected");
                     };
                     self.0[source].one(Command::ChannelAcked(ChannelAcked {
                         target: batch.target,
@@ -155,7 +155,7 @@ fn a_call_is_answered_between_shards_once() {
         let shop = format!("Shop/{}", Pair::key_in("Shop", 0));
         let account = Pair::key_in("Ledger", 1);
         say(&mut pair.0[0], &shop, &order(&account, ""));
-        // What comes while it waits stays in the mailbox.
+        // A message that arrives during the call stays in the mailbox.
         say(&mut pair.0[0], &shop, &order(&account, ""));
         assert_eq!(pair.0[0].view(&shop).unwrap().mailbox, 1);
         pair.settle(again);
@@ -267,7 +267,10 @@ export const Asker = act((self, { outbox }) => whileLoop(() => sequence([
         last(&bench, "Asker/default").outcome,
         TurnOutcome::Trapped(_)
     ));
-    assert!(bench.dead().is_empty(), "it is not given up yet");
+    assert!(
+        bench.dead().is_empty(),
+        "the reply is still held for a retry"
+    );
     bench.pass(100);
     bench.pass(200);
     assert_eq!(output(&bench, "Asker/default"), [r#""yes""#]);
@@ -315,7 +318,7 @@ export const Desk = act((self, { outbox, fail }) => whileLoop(() => attempt(saga
 ])), { otherwise: error => send(outbox, readState(error, e => e)) })), { daemon: true, key: m => m.desk });
 ";
 
-/// What two shards come to when desks, ledgers and time go on in an order that a seed gives.
+/// Returns the state hashes and output of two shards after a seeded sequence of messages and delays.
 fn desks(seed: u64, hot: usize, again: bool) -> (Vec<crate::StateHash>, Vec<String>) {
     let mut pair = Pair::with_hot(&[("ledger.js", LEDGER), ("desk.js", DESK)], hot);
     let desk = format!("Desk/{}", Pair::key_in("Desk", 0));

@@ -1,4 +1,4 @@
-//! Runs that are cancelled: what their sagas did is undone, and nothing goes on.
+//! Tests that a cancelled run undoes its sagas and does not continue.
 
 use super::next_runs::{emitted, follow, replays};
 use super::scripts::{bench as old_bench, say};
@@ -37,7 +37,7 @@ fn a_cancelled_run_undoes_its_sagas_in_reverse_and_ends() {
     assert_eq!(
         emitted(&bench, "Trip/a"),
         said,
-        "once, also when asked twice"
+        "undone once, despite two cancellations"
     );
     let view = bench.view("Trip/a").unwrap();
     assert_eq!(view.status.as_str(), "killed");

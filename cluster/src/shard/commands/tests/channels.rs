@@ -1,4 +1,4 @@
-//! Channels between two shards, with everything that a bus does to batches.
+//! Tests of channels between two shards, with lost, duplicated and reordered batches.
 
 use super::*;
 use crate::codes;
@@ -12,7 +12,7 @@ fn key_in(shard: u32) -> String {
         .unwrap()
 }
 
-/// A source with three parcels in the channel to shard 1.
+/// Returns a source with three parcels in its channel to shard 1.
 fn source() -> (Bench, ChannelBatch) {
     let mut bench = Bench::of(2);
     bench.deploy(&program());

@@ -1,4 +1,4 @@
-//! Children whose end is the reply to a call: across shards, and when nobody waits for it any more.
+//! Tests of children whose result is the reply to a call: across shards, and when the parent stops waiting.
 
 use super::calls::Pair;
 use super::next_runs::{emitted, follow, replays};
@@ -17,7 +17,7 @@ export const Order = act((self, { outbox }) => waitFor(m => m.parts, m =>
     { concurrency: 2, results: list => send(outbox, list) })));
 ";
 
-/// A parent that waits for its child in all the ways in which it can stop to do so.
+/// Parents that stop waiting for their child in different ways.
 const TRIP: &str = "
 const Hotel = act((self, { outbox }) => saga(() => sequence(() => [
   compensate(noop(), send(outbox, 'no hotel')),
@@ -32,7 +32,7 @@ export const Stubborn = act((self, { outbox, fail }) => waitFor(m => m.go, () =>
 ])), { restart: { backoff: 50, attempts: 2 } });
 ";
 
-/// A child whose failure is a larger text than any message.
+/// A child whose error message exceeds the message size limit.
 const LOUD: &str = "
 const Part = act((self, { config, fail }) => fail(readState(config, n => Array(n).fill(-1.7976931348623157e+308))));
 export const Whole = act((self, { outbox }) => waitFor(m => m.n, m => spawn(Part, readState(m, m => m.n), {

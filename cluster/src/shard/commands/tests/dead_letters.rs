@@ -1,4 +1,4 @@
-//! Dead letters: sent again, or forgotten.
+//! Tests of retrying and discarding dead letters.
 
 use super::*;
 use crate::codes;

@@ -1,4 +1,4 @@
-//! Requests to services: one key for a step, order, attempts, work in progress, errors, load.
+//! Tests of service requests: idempotency keys, ordering, retries, work in progress, errors and load.
 
 mod operator;
 mod withdrawals;
@@ -72,7 +72,7 @@ fn all_attempts_of_a_call_are_one_request_with_one_key() {
     let mut attempts = vec![call(&mut bench, "Caller/a")];
     for _ in 0..2 {
         bench.pass(1000);
-        assert!(asked(&bench).is_empty(), "it rests first");
+        assert!(asked(&bench).is_empty(), "it backs off first");
         bench.pass(100);
         attempts.extend(asked(&bench));
     }
@@ -85,10 +85,7 @@ fn all_attempts_of_a_call_are_one_request_with_one_key() {
     bench.pass(1000);
     assert_eq!(result(&bench, "Caller/a"), "\"no price\"");
     assert!(bench.last.actions.contains(&Action::Forget(first.stamp.id)));
-    assert!(
-        !hear(&mut bench, first, answer("1")),
-        "nobody waits any more"
-    );
+    assert!(!hear(&mut bench, first, answer("1")), "the call has ended");
 }
 
 #[test]
@@ -109,7 +106,11 @@ fn errors_that_pass_are_asked_again_and_others_end_the_call_at_once() {
     let mut bench = with_scripts(CALLER);
     let first = call(&mut bench, "Caller/a");
     hear(&mut bench, &first, error(503));
-    assert_eq!(bench.timer(), Some(bench.now_ms + 100), "as `backoff` says");
+    assert_eq!(
+        bench.timer(),
+        Some(bench.now_ms + 100),
+        "the delay is `backoff`"
+    );
     bench.pass(100);
     let second = asked(&bench).remove(0);
     assert_eq!((second.attempt, second.key), (2, first.key));
@@ -202,7 +203,7 @@ export const Order = act((self, { complete }) => attempt(
     assert_eq!((first.key, first.token), (second.key, second.token));
     let found = query::request_of_step(bench.shard.store(), first.key).unwrap();
     assert_eq!(found, Some(second.stamp.id));
-    // The first may have been taken, and has the address that leads to the second.
+    // The server may have accepted the first request, whose webhook now leads to the second.
     assert!(hear(&mut bench, &second, answer("true")));
     assert!(hear(&mut bench, &second, answer("true")));
     assert_eq!(result(&bench, "Order/a"), "true");
@@ -232,12 +233,12 @@ export const Film = act((self, { outbox, complete }) => withState(() => 0, seen 
     assert!(hear(&mut bench, &request, answer("true")));
     assert_eq!(result(&bench, "Film/a"), "30");
 
-    // A progress that leaves the commands around the call ends it, and its service is told.
+    // A progress handler that exits the enclosing commands ends the call, and the service learns of that.
     let request = call(&mut bench, "Film/b");
     hear(&mut bench, &request, far(95));
     assert_eq!(output(&bench, "Film/b"), ["\"left\""]);
     assert!(!hear(&mut bench, &request, answer("true")));
-    assert_eq!(bench.timer(), None, "no time of the call is left");
+    assert_eq!(bench.timer(), None, "the call's timer is cancelled");
 }
 
 #[test]
@@ -409,9 +410,9 @@ fn what_a_service_never_answers_holds_up_no_other_sender() {
     let mut request = asked(&bench).remove(0);
     let silence = |request: &Dispatch| Word::Silence {
         attempt: request.attempt,
-        reason: "no word in time".to_owned(),
+        reason: "timed out".to_owned(),
     };
-    // Alone it is asked again at once, until there is room for one request at a time.
+    // A lone request is retried immediately, until the window has shrunk to one.
     for attempt in 2..=8 {
         let word = silence(&request);
         hear(&mut bench, &request, word);
@@ -419,7 +420,7 @@ fn what_a_service_never_answers_holds_up_no_other_sender() {
         assert_eq!(request.attempt, attempt);
     }
     say(&mut bench, "Sender", r#"{ "from": "b", "n": 2 }"#);
-    assert!(asked(&bench).is_empty(), "there is no room");
+    assert!(asked(&bench).is_empty(), "the window is full");
     let word = silence(&request);
     hear(&mut bench, &request, word);
     let other = asked(&bench).remove(0);
@@ -441,7 +442,7 @@ fn what_waited_in_the_queue_of_an_earlier_version_goes_on() {
     bench.one(Command::Follow(2));
     let first = asked(&bench);
     assert_eq!(first.len(), 1);
-    // An answer to the earlier version's driver counts.
+    // A result from a version 1 leader still counts.
     bench.one(Command::EffectDone(EffectDone {
         service: first[0].service.clone(),
         message: first[0].stamp.id,
@@ -452,7 +453,7 @@ fn what_waited_in_the_queue_of_an_earlier_version_goes_on() {
     assert_eq!(second.body.data().unwrap().to_json(), "2");
     assert_eq!(
         second.key.0, second.stamp.id.0,
-        "its id is its key, as it was"
+        "its message id remains its key"
     );
 }
 
@@ -484,9 +485,9 @@ export const Order = act((self, { outbox, complete }) => waitFor(m => m.id, m =>
     let paid = asked(&bench).remove(0);
     hear(&mut bench, &paid, Word::Answer(None));
     let stock = asked(&bench).remove(0);
-    // The call itself would ask again: its time decides when it fails. This one says that it cannot succeed now.
+    // The call would retry a transient error until its timeout, but this error is permanent.
     hear(&mut bench, &stock, error(404));
-    assert_eq!(result(&bench, "Order/a"), "404", "no other try");
+    assert_eq!(result(&bench, "Order/a"), "404", "no further attempt");
     assert!(output(&bench, "Order/a").is_empty());
 }
 
@@ -504,11 +505,11 @@ export const Caller = act((self, { complete }) => waitFor(m => m.item, m =>
         Outcome::Done
     );
     let first = call(&mut bench, "Caller/a");
-    // One that a service calls final is tried again where the script says so.
+    // The script's `unless` overrides the service's classification of an error as permanent.
     for status in [503, 404] {
         let asked_last = asked(&bench).pop().unwrap();
         assert!(hear(&mut bench, &asked_last, error(status)));
-        assert!(asked(&bench).is_empty(), "it rests first");
+        assert!(asked(&bench).is_empty(), "it backs off first");
         bench.pass(100);
         let again = asked(&bench).remove(0);
         assert_eq!(again.key, first.key, "it is the same step");
@@ -518,11 +519,11 @@ export const Caller = act((self, { complete }) => waitFor(m => m.item, m =>
     bench.pass(1000);
     bench.pass(100);
     let fourth = asked(&bench).remove(0);
-    assert_eq!(fourth.stamp.id, third.stamp.id, "nobody has answered it");
+    assert_eq!(fourth.stamp.id, third.stamp.id, "the request is still open");
     hear(&mut bench, &fourth, error(400));
     assert_eq!(result(&bench, "Caller/a"), "400");
 
-    // A service that wants to be asked later than the script has time for has refused.
+    // A retry delay beyond the script's time limit makes the error permanent.
     let busy = |retry_after_ms| {
         Word::Error(ServiceError {
             status: Some(503),

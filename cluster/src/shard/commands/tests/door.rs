@@ -1,4 +1,4 @@
-//! Messages through a door: applied once, remembered, refused.
+//! Tests of gateway messages: deduplication, idempotency keys and rejections.
 
 use super::*;
 use crate::codes;
@@ -36,7 +36,11 @@ fn a_client_is_told_that_a_message_has_no_key_and_a_worker_leaves_a_dead_letter(
         unreachable!("it is a send")
     };
     receipt(bench.one(Command::Hear(heard)));
-    assert_eq!(bench.dead(), [codes::KEY_FAILED], "nobody hears of it");
+    assert_eq!(
+        bench.dead(),
+        [codes::KEY_FAILED],
+        "its sender gets no response"
+    );
     let send = Do::Send("Counter".into(), None, vec![Do::Add(2)]);
     receipt(bench.send("Counter/a", &[send]));
     assert_eq!(bench.dead(), [codes::KEY_FAILED; 2]);
@@ -161,7 +165,7 @@ fn history_and_messages_are_found() {
         )],
     ));
     let story = query::story(bench.shard.store(), sent.message, None, 100).unwrap();
-    // The two starts, the message and what it sent.
+    // The message, the message that it caused, and two starts.
     assert_eq!(story.len(), 4);
     assert!(story.iter().all(|record| record.stamp.root == sent.message));
     let history = query::history(bench.shard.store(), &address("Counter/b"), 0, 10).unwrap();

@@ -1,4 +1,4 @@
-//! Failures, restarts, ends, children.
+//! Tests of failures, restarts, ends of runs, and children.
 
 use super::*;
 use crate::codes;
@@ -180,7 +180,7 @@ fn a_budget_leaves_the_rest_for_the_next_command() {
     assert!(bench.last.actions.contains(&Action::Continue));
     assert_eq!(bench.shard.rebuild_actions().unwrap(), [Action::Continue]);
     let behind = receipt(bench.send("Counter/a", &[Do::Add(10)]));
-    assert_eq!(behind.progress, Progress::Queued, "behind what waits");
+    assert_eq!(behind.progress, Progress::Queued, "behind the queued jobs");
     while bench.last.actions.contains(&Action::Continue) {
         bench.one(Command::Continue);
     }

@@ -1,4 +1,4 @@
-//! Past states: what replays compute, from the start and from frames, is what the shard had.
+//! Tests that replays from the start and from frames compute the same past states.
 
 use super::scripts::{bench, say};
 use super::*;
@@ -23,7 +23,7 @@ fn purse(steps: u64) -> Bench {
     bench
 }
 
-/// The state after a step, computed from the last frame before it, or from the start.
+/// Computes the state after a step, from the last frame before it or from the start.
 fn state_at(bench: &Bench, at: u64, framed: bool) -> Option<Vec<KeptState>> {
     let (store, of) = (bench.shard.store(), address("Purse/a"));
     let limits = ShardLimits::default().turn;

@@ -1,4 +1,4 @@
-//! Workers with the option `limit`: whoever starts them, and however they end.
+//! Tests of the `limit` option.
 
 mod deadlocks;
 
@@ -23,7 +23,7 @@ fn bench(script: &str) -> Bench {
     bench
 }
 
-/// Which of some instances have begun.
+/// Returns those of the instances that the limiter has admitted.
 fn begun<'a>(bench: &Bench, all: &[&'a str]) -> Vec<&'a str> {
     let begun = all.iter().filter(|of| !emitted(bench, of).is_empty());
     begun.copied().collect()
@@ -39,7 +39,7 @@ fn each_end_makes_a_place_free_for_the_run_that_waits_longest() {
         say(&mut bench, job, r#"{ "go": 1 }"#);
     }
     assert_eq!(begun(&bench, &all), all[..2]);
-    assert_eq!(bench.status(all[2]), "running", "it waits at its beginning");
+    assert_eq!(bench.status(all[2]), "running", "it waits for a slot");
     receipt(bench.kill(all[3]));
     say(&mut bench, all[0], r#"{ "end": "well" }"#);
     assert_eq!(begun(&bench, &all), all[..3]);
@@ -72,7 +72,11 @@ fn a_limit_with_a_shorter_time_holds_for_runs_that_wait() {
     deploy(&mut bench, "test.js", &job("2s"));
     say(&mut bench, all[2], "{}");
     bench.pass(1);
-    assert_eq!(begun(&bench, &all), all[..2], "the hour is over");
+    assert_eq!(
+        begun(&bench, &all),
+        all[..2],
+        "the one-hour window no longer applies"
+    );
     bench.pass(2000);
     assert_eq!(begun(&bench, &all), all);
 }
@@ -114,7 +118,8 @@ fn runs_of_all_shards_wait_at_one_gate() {
     }
 }
 
-/// Two shards, the first of which has the gate of `All`: so many runs of the other one came to it, and then one of its own.
+/// Returns two shards and the index of the one with the limiter of `All`, after `far_runs` remote runs and one local
+/// run have requested a slot.
 fn at_gate_of_all(far_runs: u32) -> (Pair, usize, String) {
     let mut pair = Pair::new(&[("test.js", JOB)]);
     let home = crate::shard_of(&address("All/~limit:All"), 2).0;
@@ -129,12 +134,12 @@ fn at_gate_of_all(far_runs: u32) -> (Pair, usize, String) {
     say(&mut pair.0[here], &near, r#"{ "go": 1 }"#);
     assert!(
         emitted(&pair.0[here], &near).is_empty(),
-        "both places are taken"
+        "both slots are in use"
     );
     (pair, here, near)
 }
 
-/// Tells the shard with the gate that the other one began a new incarnation.
+/// Announces a new incarnation of the other shard to the shard with the limiter.
 fn meet(pair: &mut Pair, here: usize) {
     let met = pair.0[here].one(Command::Meet(Meet {
         source: ShardId(1 - here as u32),
@@ -158,7 +163,7 @@ fn a_gate_hears_once_of_a_new_life() {
     for time in ["first", "again"] {
         meet(&mut pair, here);
         let begun = emitted(&pair.0[here], &near).len();
-        assert_eq!(begun, 0, "{time}: two that came before it have the places");
+        assert_eq!(begun, 0, "{time}: two earlier runs hold the slots");
     }
 }
 
@@ -169,7 +174,7 @@ fn a_run_asks_again_where_its_gate_may_have_forgotten_it() {
     let (here, there) = (home as usize, 1 - home as usize);
     let far = format!("All/{}", Pair::key_in("All", 1 - home));
     say(&mut pair.0[there], &far, r#"{ "go": 1 }"#);
-    // Whoever took its question is gone for good.
+    // The replica that accepted the request is lost.
     for action in pair.0[there].shard.rebuild_actions().unwrap() {
         if let Action::Send(batch) = action {
             pair.0[there].one(Command::ChannelAcked(ChannelAcked {
@@ -187,7 +192,7 @@ fn a_run_asks_again_where_its_gate_may_have_forgotten_it() {
     let (own, other) = ((ShardId(home), life), (ShardId(1 - home), Incarnation(1)));
     let owed = crate::shard::meeting(pair.0[here].shard.store(), own, other).unwrap();
     let Outcome::Met(met) = pair.0[there].one(Command::Meet(owed.unwrap())) else {
-        panic!("they have not met");
+        panic!("the handshake failed");
     };
     pair.0[here].one(Command::Met(met));
     pair.settle(false);
@@ -198,7 +203,7 @@ const PACED: &str =
     "export const Job = act((self, { outbox }) => waitFor(m => true, send(outbox, 1)),
   { limit: { starts: 3, every: 1000 } });";
 
-/// The times at which runs begin if one comes at 0 and six come at 900. The shard follows `version` from 800 on.
+/// Returns the start times of runs if one arrives at 0 and six at 900. The shard switches to `version` at 800.
 fn start_times(first_version: u32, version: u32) -> Vec<u64> {
     let mut bench = bench(PACED);
     bench.one(Command::Follow(first_version));
@@ -277,9 +282,13 @@ fn a_run_that_begins_anew_asks_for_its_place_again() {
     let times = |bench: &Bench| ["Job/a", "Job/b"].map(|of| emitted(bench, of).len());
     say(&mut bench, "Job/a", r#"{ "end": 1 }"#);
     say(&mut bench, "Job/b", r#"{ "go": 1 }"#);
-    assert_eq!(times(&bench), [1, 0], "it keeps its place while it rests");
+    assert_eq!(
+        times(&bench),
+        [1, 0],
+        "it keeps its slot during the backoff"
+    );
     bench.pass(10);
-    assert_eq!(times(&bench), [1, 1], "it is behind those that wait");
+    assert_eq!(times(&bench), [1, 1], "it queues behind the waiting run");
     say(&mut bench, "Job/b", r#"{ "end": 1 }"#);
     bench.pass(10);
     assert_eq!(times(&bench), [2, 1]);

@@ -1,4 +1,4 @@
-//! What a shard keeps of messages and steps, and how that is bounded.
+//! Tests of the limits on history and message records.
 
 use super::*;
 use crate::entries::command::{Prune, PruneFrom};
@@ -24,13 +24,13 @@ fn rows(bench: &Bench, family: u8) -> usize {
     rows.unwrap().len()
 }
 
-/// Records of messages that are no steps.
+/// Counts the message records outside history.
 fn noted(bench: &Bench) -> usize {
-    // Each step has one of its own.
+    // Each step also has a message record.
     rows(bench, keys::MESSAGE) - rows(bench, keys::HISTORY)
 }
 
-/// A message that never is a step of an instance: a service has it.
+/// Sends a message to a service, so that it never becomes a step.
 fn note(bench: &mut Bench) -> Receipt {
     receipt(bench.send("Mail", &[]))
 }
@@ -47,7 +47,7 @@ fn prune(bench: &mut Bench, keep_bytes: u64, floor_steps: u64, from: Option<Prun
     }
 }
 
-/// Walks as the driver does, until a walk finds nothing. Returns the steps that went.
+/// Prunes as the leader does, until a pass removes nothing. Returns the number of removed steps.
 fn walk(bench: &mut Bench, keep_bytes: u64, floor_steps: u64) -> u64 {
     let (mut steps, mut in_walk, mut from) = (0, 0, None);
     loop {
@@ -142,7 +142,11 @@ fn history_of_ended_runs_goes_first_and_what_they_gave_stays() {
     assert_eq!((gone.status.as_str(), gone.emitted), ("completed", 1));
     assert!(gone.result.is_some());
     bench.pass(ShardLimits::default().ended_ms);
-    assert_eq!(bench.status("Task/old"), "none", "its time ends as before");
+    assert_eq!(
+        bench.status("Task/old"),
+        "none",
+        "its retention expires as usual"
+    );
 }
 
 #[test]
@@ -210,7 +214,7 @@ fn records_of_messages_come_last_of_their_kind() {
         bench.now_ms += 1;
         let sent = receipt(bench.send("Counter/a", &[Do::Add(1)])).message;
         let after = [&keys::message(sent)[..], &[0]].concat();
-        // The shard's own stories, which were there before, may stand anywhere.
+        // Earlier stories that the shard started itself may sort anywhere.
         let until = [&keys::message(first)[..3], &[0xff; 16]].concat();
         let rows = bench.shard.store().scan(&after, Some(&until), 1);
         assert_eq!(rows.unwrap(), []);

@@ -1,4 +1,4 @@
-//! What the clock does to instances: schedules start them, silence ends them, time forgets them.
+//! Tests of the time-based lifecycle of instances: schedules, idle timeouts and retention.
 
 mod idle;
 mod missed;
@@ -23,7 +23,7 @@ fn hourly(missed: Missed) -> ModelProgram {
     }
 }
 
-/// The keys of all runs of the worker that is scheduled.
+/// Returns the keys of all runs of the scheduled worker.
 fn runs(bench: &Bench) -> Vec<String> {
     let name = address("Report");
     let space = Namespace::default();
@@ -67,13 +67,13 @@ fn a_time_starts_no_run_while_that_of_an_earlier_one_works() {
     assert_eq!(works.unwrap(), Some(address(first)));
     bench.deploy(&program);
     bench.pass(HOUR_MS);
-    assert_eq!(runs(&bench).len(), 1, "also behind a deploy");
+    assert_eq!(runs(&bench).len(), 1, "even after a deploy");
     receipt(bench.kill(first));
     bench.pass(HOUR_MS);
     let fourth = "Report/1970-01-01T04:00:00Z";
     assert_eq!(bench.status(fourth), "running");
     receipt(bench.send(fourth, &[Do::Complete]));
-    // A run of that time was started by hand, so the schedule has none to wait for.
+    // A run for this time was started manually, so the schedule does not wait for it.
     receipt(bench.start("Report/1970-01-01T05:00:00Z", &[]));
     bench.pass(HOUR_MS);
     bench.pass(HOUR_MS);
@@ -136,7 +136,7 @@ fn a_paused_schedule_starts_no_runs_until_it_goes_on() {
     receipt(steer(&mut bench, ScheduleOrder::Pause));
     bench.deploy(&hourly(Missed::All));
     bench.pass(3 * HOUR_MS);
-    assert_eq!(runs(&bench), Vec::<String>::new(), "also behind a deploy");
+    assert_eq!(runs(&bench), Vec::<String>::new(), "even after a deploy");
     receipt(steer(&mut bench, ScheduleOrder::Resume));
     bench.pass(HOUR_MS);
     assert_eq!(runs(&bench), ["1970-01-01T04:00:00Z"]);
@@ -244,7 +244,7 @@ fn an_instance_that_receives_nothing_ends() {
     let (_, last) = history.last().unwrap();
     assert_eq!(last.input, TurnInput::Idle);
     assert_eq!(last.outcome, TurnOutcome::Completed);
-    // The next message begins a new run with an id of its own, which is watched as well.
+    // The next message starts a new run with its own id and idle timer.
     let first = bench.view("Session/a").unwrap().run;
     bench.send("Session/a", &[Do::Add(5)]);
     assert_ne!(bench.view("Session/a").unwrap().run, first);

@@ -1,4 +1,4 @@
-//! Fair scheduling, commands for all instances of a worker, and quotas.
+//! Tests of fair scheduling, commands for all instances of a worker, and quotas.
 
 use super::next_runs::emitted;
 use super::scripts::{self, body, deploy, say, states};
@@ -50,7 +50,7 @@ fn slice(bench: &mut Bench, work: Work) -> Outcome {
     bench.one(Command::Slice(Slice { instructions, work }))
 }
 
-/// Runs at most `slices` slices, and returns whether the shard came to rest.
+/// Runs at most `slices` slices, and returns whether no runnable job is left.
 fn drain(bench: &mut Bench, slices: usize) -> bool {
     let is_busy = |bench: &Bench| {
         bench
@@ -88,7 +88,7 @@ fn control(
     })))
 }
 
-/// Does what a gateway does, and returns the sweep with the number of instances that it changed.
+/// Applies an action as a gateway would. Returns the sweep and the number of instances that it changed.
 fn act(bench: &mut Bench, name: &str, action: WorkerAction) -> (Sweep, u64) {
     let stamp = bench.door().stamp;
     let operation = stamp.id;
@@ -130,7 +130,7 @@ fn try_start(bench: &mut Bench, to: &str) -> Outcome {
     }))
 }
 
-/// The first message of another shard, for `Log/a`.
+/// Builds another shard's first delivery, for `Log/a`.
 fn delivery(bench: &mut Bench, source: u32, n: u32) -> Command {
     let parcel = Parcel::Message(Message {
         stamp: bench.door().stamp,

@@ -1,5 +1,5 @@
-//! Shards that begin new lives, also from a state that others are ahead of: what counters got must be what
-//! was sent once, except for what the lost part of a log did.
+//! Tests of new shard incarnations, including recovery from a stale state. Every message must arrive exactly once,
+//! except for those in the lost part of a log.
 
 use super::*;
 use crate::codes;
@@ -8,15 +8,15 @@ use crate::store::Pair;
 
 const SHARDS: u32 = 3;
 
-/// All shards of a small cluster, with a driver that is as slow as the test wants.
+/// All shards of a small cluster, with leader actions driven by the test.
 struct World {
     shards: Vec<Bench>,
-    /// The life that the system group wants each to be in.
+    /// The incarnation of each shard in the shard map.
     lives: Vec<Incarnation>,
     random: u64,
 }
 
-/// The key of a counter in a shard.
+/// Returns the key of a counter in a shard.
 fn key_in(shard: u32) -> String {
     let mut keys = (0..).map(|at: u32| at.to_string());
     let is_there = |key: &String| {
@@ -71,20 +71,20 @@ impl World {
         (self.random >> 33) % bound
     }
 
-    /// A counter of one shard adds to a counter of another.
+    /// Makes a counter in one shard add to a counter in another.
     fn add(&mut self, from: u32, to: u32) {
         let add = Do::Send("Counter".into(), Some(key_in(to)), vec![Do::Add(1)]);
         self.shards[from as usize].send(&counter(from), &[add]);
     }
 
-    /// What a replica holds that stopped here.
+    /// Copies the state of a replica at this point.
     fn copy(&self, shard: u32) -> (Vec<Pair>, u64) {
         let bench = &self.shards[shard as usize];
         let pairs = bench.shard.store().scan(&[1], None, 100_000).unwrap();
         (pairs, bench.index)
     }
 
-    /// The shard goes on from that replica in a new incarnation.
+    /// Recovers a shard from a copy, in a new incarnation.
     fn recover(&mut self, shard: u32, (pairs, index): (Vec<Pair>, u64)) {
         let life = self.lives[shard as usize].0 + 1;
         self.lives[shard as usize] = Incarnation(life);
@@ -101,7 +101,7 @@ impl World {
         self.shards[shard as usize] = bench;
     }
 
-    /// Does one thing that a shard owes. False where it owes nothing.
+    /// Performs one outstanding action of a shard. Returns false if there is none.
     fn drive(&mut self, shard: u32) -> bool {
         let owed = self.shards[shard as usize].shard.rebuild_actions().unwrap();
         let owed: Vec<&Action> = owed
@@ -125,7 +125,7 @@ impl World {
                 });
                 let target = batch.target.0 as usize;
                 let answer = self.shards[target].one(deliver);
-                // An answer may be lost.
+                // The acknowledgement may be lost.
                 if let Outcome::ChannelExpects(next) = answer
                     && self.chance(3) > 0
                 {
@@ -136,7 +136,7 @@ impl World {
                     }));
                 }
             }
-            other => panic!("not asked for: {other:?}"),
+            other => panic!("unexpected action: {other:?}"),
         }
         true
     }
@@ -146,7 +146,7 @@ impl World {
         let target = (other, self.lives[other.0 as usize]);
         let store = self.shards[shard as usize].shard.store();
         let meet = crate::shard::meeting(store, (own.shard, own.incarnation), target).unwrap();
-        let meet = Command::Meet(meet.expect("it is owed"));
+        let meet = Command::Meet(meet.expect("a handshake is pending"));
         match self.shards[other.0 as usize].one(meet) {
             Outcome::Met(met) if self.chance(3) > 0 => {
                 assert_eq!(
@@ -168,7 +168,7 @@ impl World {
             let shard = open[self.chance(open.len() as u64) as usize];
             self.drive(shard);
         }
-        panic!("it does not come to rest");
+        panic!("the shards do not settle");
     }
 
     fn owes(&self, shard: u32) -> bool {
@@ -207,12 +207,11 @@ fn nothing_is_lost_or_doubled_by_new_lives_of_any_shards_at_any_time() {
         }
         world.settle();
         let counted: Vec<i64> = (0..SHARDS).map(|shard| world.count(shard)).collect();
-        assert_eq!(counted, sent, "seed {seed}, lives {:?}", world.lives);
+        assert_eq!(counted, sent, "seed {seed}, incarnations {:?}", world.lives);
     }
 }
 
-/// A replica that was left behind: what the others sent and took since then is told, and what it took
-/// itself since then is the only thing that is lost.
+/// After a recovery from a stale replica, only the messages that the shard accepted since then are lost.
 #[test]
 fn a_shard_that_goes_on_from_an_older_state_fits_the_others_again() {
     for seed in 0..40 {
@@ -221,7 +220,7 @@ fn a_shard_that_goes_on_from_an_older_state_fits_the_others_again() {
         world.add(1, 0);
         world.settle();
         let copy = world.copy(0);
-        // The lost part: two adds to shard 1, one taken from shard 1.
+        // The lost part: two adds sent to shard 1, and one accepted from it.
         world.add(0, 1);
         world.add(0, 1);
         world.add(1, 0);
@@ -229,7 +228,7 @@ fn a_shard_that_goes_on_from_an_older_state_fits_the_others_again() {
         assert_eq!((world.count(0), world.count(1)), (2, 3));
         world.recover(0, copy);
         assert_eq!(world.count(0), 1);
-        // Everybody goes on at once, before they have met.
+        // All shards continue before the handshake.
         world.add(0, 1);
         world.add(1, 0);
         world.add(2, 0);
@@ -237,9 +236,13 @@ fn a_shard_that_goes_on_from_an_older_state_fits_the_others_again() {
         assert_eq!(
             world.count(1),
             4,
-            "seed {seed}: what was taken stays, what is new comes"
+            "seed {seed}: accepted messages remain, and new ones arrive"
         );
-        assert_eq!(world.count(0), 3, "seed {seed}: one of shard 1 is lost");
+        assert_eq!(
+            world.count(0),
+            3,
+            "seed {seed}: one message from shard 1 is lost"
+        );
     }
 }
 
@@ -264,7 +267,7 @@ fn what_was_forgotten_is_told() {
         other => panic!("{other:?}"),
     }
     match world.shards[1].one(meet) {
-        Outcome::Met(met) => assert_eq!(met.forgotten, 0, "told once"),
+        Outcome::Met(met) => assert_eq!(met.forgotten, 0, "reported once"),
         other => panic!("{other:?}"),
     }
 }

@@ -1,4 +1,4 @@
-//! Running instances that take the new program of their name.
+//! Tests of migrating running instances to a new program.
 
 use bytes::Bytes;
 
@@ -15,8 +15,7 @@ export const Counter = act((self, { outbox }) => withState(() => 0, total => whi
   { daemon: true, key: m => m.key });
 ";
 
-/// Deploys another script and moves the instances of `name` by plans for the programs that they have; gives how many
-/// moved.
+/// Deploys a script, migrates the instances of `name` to it, and returns how many were migrated.
 fn migrate(bench: &mut Bench, name: &str, script: &str) -> u64 {
     let instances = |bench: &Bench| {
         let (namespace, name) = (Namespace::default(), address(name));
@@ -79,14 +78,18 @@ fn instances_keep_their_state_and_do_what_the_new_script_says() {
     }
     let twice = COUNTER.replace("n + m.add", "n + 2 * m.add");
     assert_eq!(migrate(&mut bench, "Counter", &twice), 600);
-    assert_eq!(migrate(&mut bench, "Counter", &twice), 0, "they have it");
+    assert_eq!(
+        migrate(&mut bench, "Counter", &twice),
+        0,
+        "they are already migrated"
+    );
     say(&mut bench, "Counter", r#"{ "key": "k7", "add": 2 }"#);
     assert_eq!(emitted(&bench, "Counter/k7"), ["3", "7"]);
     replays(&bench, "Counter/k7");
     bench.reopen(Arc::new(script::ScriptEngine));
     assert_eq!(states(&bench, "Counter/k7"), ["7"]);
     assert_eq!(states(&bench, "Counter/k599"), ["3"]);
-    // And back again.
+    // Migrate back.
     assert_eq!(migrate(&mut bench, "Counter", COUNTER), 600);
     say(&mut bench, "Counter", r#"{ "key": "k7", "add": 1 }"#);
     assert_eq!(emitted(&bench, "Counter/k7"), ["3", "7", "8"]);
@@ -238,7 +241,7 @@ export const Page = act((self, { outbox }) => withState(() => ({ n: 0 }), page =
     assert_eq!(
         migrate(&mut bench, "Page", page),
         1,
-        "`b` has done something"
+        "`b` has had a turn since"
     );
     assert_eq!(states(&bench, "Page/a"), [r#"{"n":1}"#]);
     say(&mut bench, "Page", r#"{ "key": "a", "add": 1 }"#);

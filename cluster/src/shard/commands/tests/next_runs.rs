@@ -1,4 +1,4 @@
-//! What outlives the end of a run: messages that wait, and the state of a daemon.
+//! Tests that mailbox messages and the state of a daemon carry over to the next run.
 
 use super::scripts::{bench as old_bench, deploy, say, states};
 use super::*;
@@ -14,7 +14,7 @@ export const Purse = act(self => withState(() => 0, total => whileLoop(() => wai
   modifyState(total, computeState([m], m => n => n + m.amount.cents))))), { daemon: true, key: m => m.owner });
 ";
 
-/// Each minute it looks at something that is not there.
+/// A daemon that reads a missing property after a one-minute delay.
 const CLOCK: &str = "
 export const Clock = act(self => withState(() => 0, seen => sequence(() => [
   waitFor(m => m.add, m => modifyState(seen, computeState([m], m => n => n + m.add))),
@@ -52,7 +52,7 @@ pub(super) fn emitted(bench: &Bench, of: &str) -> Vec<String> {
         .collect()
 }
 
-/// Runs what an instance did again: it has to do the same.
+/// Checks that a replay of the instance matches its history.
 pub(super) fn replays(bench: &Bench, of: &str) {
     let store = bench.shard.store();
     let limits = crate::limits::ShardLimits::default().turn;
@@ -83,7 +83,7 @@ fn no_number_of_bad_messages_ends_a_daemon() {
     }
     assert_eq!(bench.dead().len(), 25);
     assert!(bench.view("Purse/ann").unwrap().error.is_some());
-    // No time has passed: it does not rest.
+    // No time has passed, so there was no backoff.
     say(&mut bench, "Purse/ann", r#"{ "amount": { "cents": 1 } }"#);
     assert_eq!(states(&bench, "Purse/ann"), ["501"]);
     assert_eq!(bench.view("Purse/ann").unwrap().error, None);
@@ -101,7 +101,11 @@ fn a_worker_that_begins_anew_rests_before_it_however_often() {
         let message = format!(r#"{{ "amount": {{ "cents": {cents} }} }}"#);
         say(&mut bench, "Purse/ann", "{}");
         say(&mut bench, "Purse/ann", &message);
-        assert_eq!(bench.view("Purse/ann").unwrap().mailbox, 1, "it rests");
+        assert_eq!(
+            bench.view("Purse/ann").unwrap().mailbox,
+            1,
+            "it is backing off"
+        );
         bench.pass(100);
         assert_eq!(states(&bench, "Purse/ann"), [cents.to_string()]);
     }
@@ -134,7 +138,7 @@ export const Hurried = act((self, { fail }) => call(Price, {}, price => fail('to
     assert_eq!(
         emitted(&bench, "Price/default").len(),
         3 + 6,
-        "each try asks twice"
+        "each attempt makes two calls"
     );
 }
 
@@ -187,7 +191,11 @@ export const Count = act((self, { fail }) => withState(() => 0, n => whileLoop((
     }
     say(&mut bench, "Count", r#"{ "bad": true }"#);
     assert_eq!(bench.status("Count/default"), "failed");
-    assert_eq!(bench.dead(), Vec::<String>::new(), "it took them");
+    assert_eq!(
+        bench.dead(),
+        Vec::<String>::new(),
+        "it accepted the messages"
+    );
     say(&mut bench, "Count", "{}");
     assert_eq!(states(&bench, "Count/default"), ["2"]);
     replays(&bench, "Count/default");
@@ -260,7 +268,11 @@ fn a_daemon_that_fails_by_itself_gives_up_and_keeps_its_state() {
     let mut bench = bench(&[("clock.js", CLOCK)]);
     say(&mut bench, "Clock", r#"{ "add": 5 }"#);
     bench.pass(60_000);
-    assert_eq!(bench.status("Clock/default"), "running", "it rests");
+    assert_eq!(
+        bench.status("Clock/default"),
+        "running",
+        "it is backing off"
+    );
     bench.pass(10);
     assert_eq!(bench.status("Clock/default"), "failed");
     bench.pass(2 * crate::limits::ShardLimits::default().ended_ms);
@@ -342,7 +354,7 @@ fn a_restart_takes_the_new_script_and_keeps_state_and_mailbox() {
     assert_eq!(
         states(&bench, "Purse/ann"),
         ["501"],
-        "what runs keeps its script"
+        "a running instance keeps its script"
     );
     let before = bench.view("Purse/ann").unwrap().run;
     receipt(restart(&mut bench, "Purse/ann"));
@@ -367,7 +379,11 @@ fn a_restart_brings_back_the_state_of_a_run_that_was_killed() {
         );
         bench.kill("Purse/ann");
         say(&mut bench, "Purse/ann", r#"{ "amount": { "cents": 1 } }"#);
-        assert_eq!(states(&bench, "Purse/ann"), ["1"], "a message begins anew");
+        assert_eq!(
+            states(&bench, "Purse/ann"),
+            ["1"],
+            "a message starts without the state"
+        );
     }
 }
 
@@ -439,7 +455,7 @@ fn state_stays_where_the_name_is_a_reactive_function_now() {
     assert_eq!(refused.code, codes::REACTIVE);
     assert_eq!(bench.status("Purse/ann"), "running");
     assert_eq!(states(&bench, "Purse/ann"), ["500"]);
-    // What rests goes on in the script that it has.
+    // An instance in backoff continues with its current script.
     bench.pass(10);
     assert_eq!(bench.status("Clock/default"), "failed");
     assert_eq!(states(&bench, "Clock/default"), ["5"]);

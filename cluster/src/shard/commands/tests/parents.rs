@@ -1,4 +1,4 @@
-//! What a parent hears of its children, and what they put into its output.
+//! Tests of exit notices, and of children that write to their parent's output.
 
 use super::calls::Pair;
 use super::next_runs::{emitted, follow};

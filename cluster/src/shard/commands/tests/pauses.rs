@@ -1,4 +1,4 @@
-//! Instances that hold still and go on.
+//! Tests of pausing and resuming instances.
 
 use super::*;
 use crate::codes;
@@ -64,7 +64,7 @@ fn a_timer_that_is_not_due_yet_fires_in_its_time() {
     assert_eq!(bench.count("Counter/a"), 1);
 }
 
-/// Lets a timer of the instance fail, so that it rests.
+/// Makes a timer of the instance fail, so that it backs off.
 fn fails_until(bench: &mut Bench, at_ms: u64) {
     let timer = Do::Delay(1, vec![Do::TrapBefore(at_ms)]);
     bench.send("Counter/a", &[timer]);
@@ -80,14 +80,18 @@ fn a_pause_outlasts_a_rest_and_a_rest_a_pause() {
     receipt(pause(&mut bench, "Counter/a", true));
     bench.send("Counter/a", &[Do::Add(10)]);
     bench.pass(100);
-    assert_eq!(bench.count("Counter/a"), 1, "its rest is over");
+    assert_eq!(
+        bench.count("Counter/a"),
+        1,
+        "it is still paused after its backoff"
+    );
     receipt(pause(&mut bench, "Counter/a", false));
     assert_eq!(bench.count("Counter/a"), 11);
     fails_until(&mut bench, 1_200);
     receipt(pause(&mut bench, "Counter/a", true));
     bench.send("Counter/a", &[Do::Add(100)]);
     receipt(pause(&mut bench, "Counter/a", false));
-    assert_eq!(bench.count("Counter/a"), 11, "it rests on");
+    assert_eq!(bench.count("Counter/a"), 11, "it is still backing off");
     bench.pass(1_000);
     assert_eq!(bench.count("Counter/a"), 111);
 }

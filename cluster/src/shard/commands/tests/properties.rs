@@ -1,5 +1,4 @@
-//! Properties of apply: how commands are batched, what is in memory and where a replica began
-//! change nothing.
+//! Property tests: batching, caching and starting from a snapshot do not affect the results of apply.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -136,7 +135,7 @@ fn what_instances_do_is_counted() {
     assert!(listed > SEEDS, "{listed} instances were listed");
 }
 
-/// Holds the counts and lists of a shard against its instances; gives how many are listed.
+/// Compares a shard's counts and status index with its instances, and returns the number of indexed instances.
 pub(super) fn compare_census(shard: &Shard) -> u64 {
     let (reader, namespace) = (shard.store(), Namespace::default());
     let Some(counted) = query::census(reader, Some(&namespace), None).unwrap() else {
@@ -178,7 +177,7 @@ fn every_message_of_a_story_is_accounted_for() {
         run(&mut shard, &entries, 1);
         let mut rounds = 0;
         let mut index = entries.len() as u64 + 1;
-        // Let everything run out: what is queued, and what is due.
+        // Drain all queued jobs and due timers.
         while !shard.rebuild_actions().unwrap().is_empty() && rounds < 500 {
             let stamp = EntryStamp {
                 time_ms: shard.time_ms() + 1000,

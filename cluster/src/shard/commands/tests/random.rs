@@ -1,6 +1,6 @@
-//! Random commands from a seed, for properties that hold for all of them.
+//! Generates random commands from a seed, for property tests.
 //!
-//! `TROUPE_SEED` runs one seed; a failure names the seed that it needs.
+//! `TROUPE_SEED` runs a single seed, and a failure prints its seed.
 
 use super::*;
 use crate::entries::agreement::Verdict;
@@ -16,7 +16,7 @@ use crate::limits::ShardLimits;
 use crate::message::{Kill, Message, Parcel};
 use crate::record::Quota;
 
-/// SplitMix64: small, and the same everywhere.
+/// SplitMix64, a small and portable generator.
 pub(super) struct Random(pub(super) u64);
 
 impl Random {
@@ -98,7 +98,7 @@ fn one(random: &mut Random, depth: u64) -> Do {
     }
 }
 
-/// Commands with the entry stamps that they come under, as a leader would log them.
+/// Commands with their entry stamps, as a leader would log them.
 pub(super) struct Log {
     pub(super) commands: Vec<(EntryStamp, Command)>,
 }
@@ -127,7 +127,7 @@ impl Log {
         Log { commands }
     }
 
-    /// The same with a bound on records of messages that is soon reached.
+    /// Sets low limits on message records.
     pub(super) fn of_few_messages(mut self) -> Log {
         let (_, Command::Configure(limits)) = &mut self.commands[0] else {
             panic!("a log begins with limits");
@@ -137,7 +137,7 @@ impl Log {
         self
     }
 
-    /// Entries: neighbours with the same stamp together, cut where `cut` says.
+    /// Batches adjacent commands with equal stamps into entries, splitting wherever `cut` returns true.
     pub(super) fn entries(&self, mut cut: impl FnMut(usize) -> bool) -> Vec<Entry> {
         let mut entries: Vec<Entry> = Vec::new();
         for (at, (stamp, command)) in self.commands.iter().enumerate() {
@@ -204,7 +204,7 @@ impl Maker {
         door(self.sequence, self.time_ms)
     }
 
-    /// A command of fair scheduling, operator control or quotas.
+    /// Returns a command for fair scheduling, operator control or quotas.
     fn isolation(&mut self, random: &mut Random) -> Command {
         let name = address(random.pick(&NAMES)).without_key();
         let cancel = WorkerAction::Cancel {
@@ -279,7 +279,7 @@ impl Maker {
                 door: self.door(),
                 target: address(random.pick(&NAMES)),
             }),
-            // Logs begin in version 1, and most go on to the newest.
+            // Logs start in version 1, and most upgrade to the latest.
             24 => Command::Follow(vm::semantics::LATEST),
             10..=12 => Command::TimerFired,
             13 => Command::Continue,
@@ -370,7 +370,7 @@ impl Maker {
     }
 }
 
-/// A verdict with a majority, now and then an old one.
+/// Returns a verdict with a majority, which is sometimes outdated.
 fn verdict(random: &mut Random) -> Verdict {
     let hash = StateHash([random.below(3) as u8; 32]);
     Verdict {

@@ -1,5 +1,4 @@
-//! Real scripts under random messages at random times, for each kind of worker: what a replica has in memory changes
-//! nothing of what it computes.
+//! Runs each kind of worker with random messages and timing, to check that the cache does not affect results.
 
 use super::next_runs::{emitted, follow};
 use super::random::{Random, for_seeds};
@@ -10,7 +9,7 @@ const SEEDS: u64 = 100;
 const MESSAGES: u64 = 12;
 const BEGAN_MS: u64 = 1_000;
 
-/// Does what its messages say, and tells what it has after each.
+/// A worker that follows the instructions in each message and then emits its state.
 const SCRIPT: &str = "
 export const W = act((self, { outbox, complete, fail }) => withState(() => 0, n => sequence(() => [
   send(outbox, computeState(n, n => ['begin', n])),
@@ -26,7 +25,7 @@ export const W = act((self, { outbox, complete, fail }) => withState(() => 0, n 
 ])), OPTIONS);
 ";
 
-/// After a silence a timer fails, again and again.
+/// Optional timeouts whose handler fails repeatedly.
 const TIMEOUTS: [&str; 2] = [
     "",
     ", { timeout: 31, otherwise: modifyState(n, n => n.not.there) }",
@@ -67,7 +66,7 @@ fn messages(random: &mut Random) -> Vec<(u64, String)> {
     (0..MESSAGES).map(&mut one).collect()
 }
 
-/// Runs the messages in a shard whose instances take at most so much memory between two entries.
+/// Runs the messages in a shard with the given cache budget.
 fn run(script: &str, messages: &[(u64, String)], hot_bytes: usize) -> Bench {
     let mut bench = bench(&[]);
     bench.shard.keep_hot(hot_bytes);

@@ -1,4 +1,4 @@
-//! Reactive functions of real scripts: inside a shard, between shards, over failures, ends and restarts.
+//! Tests of reactive functions within a shard, between shards, and across failures, ends and restarts.
 
 use super::calls::{Pair, history, last};
 use super::scripts::{bench, body, deploy, say, states};
@@ -68,7 +68,7 @@ fn a_worker_waits_for_a_function_of_a_state() {
     assert_eq!(
         history(&bench, exposure).len(),
         2,
-        "an equal state is not told"
+        "an unchanged state is not published"
     );
     say(&mut bench, "Account", &add("ann", 45));
     assert_eq!(values(&bench, exposure), ["20", "110"]);
@@ -139,7 +139,7 @@ fn without_a_reader_it_ends_after_a_minute_and_reads_nothing() {
     assert_eq!(values(&bench, exposure), ["0"]);
     bench.pass(59_000);
     assert_eq!(bench.status(exposure), "running");
-    // Another read holds it for another minute.
+    // Another read keeps it running for another minute.
     assert!(matches!(
         read(&mut bench, "Exposure", r#"["ann"]"#),
         Outcome::Accepted(_)
@@ -166,7 +166,7 @@ fn a_reader_holds_it_and_leaves_it() {
     bench.kill("Alarm/a");
     bench.pass(59_000);
     assert_eq!(bench.status(exposure), "running");
-    // A reader that comes in time keeps it.
+    // A reader that arrives in time keeps it running.
     say(&mut bench, "Alarm/b", r#"{ "id": "ann" }"#);
     bench.pass(100_000);
     assert_eq!(bench.status(exposure), "running");
@@ -179,7 +179,7 @@ fn a_reader_holds_it_and_leaves_it() {
 fn a_reader_whose_shard_lost_it_costs_one_message() {
     let mut bench = bench(SOURCES);
     say(&mut bench, "Alarm/a", r#"{ "id": "ann" }"#);
-    // As if the end of the subscription had never been sent.
+    // Simulate a lost unsubscribe.
     let (place, mut instance) = bench
         .shard
         .workers
@@ -217,7 +217,7 @@ fn a_source_that_ends_and_begins_again_is_told_so() {
         "Account",
         r#"{ "id": "ann", "close": true, "add": 0 }"#,
     );
-    // An ended run shows its last state, until the next begins.
+    // An ended run exposes its last state until the next one starts.
     say(&mut bench, "Account", &add("ann", 7));
     assert_eq!(
         values(&bench, r#"Exposure/["ann"]"#),
@@ -272,7 +272,7 @@ export const Eager = act((self, { outbox }) => whileLoop(() =>
     assert_eq!(output(&bench, "Eager/default"), [] as [&str; 0]);
     bench.pass(100);
     bench.pass(200);
-    // The value that came while it rested took the place of the one before.
+    // The value that arrived during the backoff replaced the earlier one.
     assert_eq!(output(&bench, "Eager/default"), ["6"]);
     read(&mut bench, "Twice", "[]");
     let before = values(&bench, "Twice/[]");
@@ -280,7 +280,7 @@ export const Eager = act((self, { outbox }) => whileLoop(() =>
     assert_eq!(
         values(&bench, "Twice/[]"),
         before,
-        "the failure went back to the wait"
+        "the failure rolled the state back"
     );
     assert!(bench.dead().is_empty(), "{:?}", bench.dead());
 }
@@ -455,7 +455,7 @@ fn subscriptions_are_part_of_the_story() {
     assert!(to.contains(&"Account/ann".to_owned()), "{to:?}");
 }
 
-/// What two shards come to when accounts, alarms and time go on in an order that a seed gives.
+/// Returns the state hashes and output of two shards after a seeded sequence of messages and delays.
 fn mesh(seed: u64, hot: usize, again: bool, reopen: bool) -> (Vec<crate::StateHash>, Vec<String>) {
     let mesh = "
 export const Part = reactive((get, id) => get(stateOf(worker('Account', id), 'balance')) ?? 0);

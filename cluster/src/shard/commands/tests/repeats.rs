@@ -1,4 +1,4 @@
-//! Calls that ask again because no reply came in time.
+//! Tests of calls that are retried after a timeout.
 
 use super::next_runs::emitted;
 use super::scripts::{bench, say, states};
@@ -27,7 +27,7 @@ fn buy(bench: &mut Bench) {
 
 #[test]
 fn a_worker_hears_a_question_once_however_long_it_works() {
-    // It answers after the second question, and again after the third.
+    // The worker replies after the second or third attempt, or immediately.
     for work in ["delay(230),", "delay(300),", "delay(1),"] {
         let mut bench = shop(work, "reply(m, 'paid')");
         buy(&mut bench);

@@ -1,4 +1,4 @@
-//! Real scripts in a shard: state, routing, rings, children, failures, and the examples that ship.
+//! Tests with real scripts: state, routing, rings, children, failures, and the shipped examples.
 
 use super::*;
 use crate::engine::script::ScriptEngine;
@@ -212,7 +212,7 @@ fn the_transfer_that_ships_does_what_it_says() {
     assert!(bench.dead().is_empty(), "{:?}", bench.dead());
 }
 
-/// Takes one message, tells another worker and its outbox, and ends.
+/// A worker that accepts one message, sends to another worker and its outbox, and ends.
 const STORY: &str = r#"
 export const Task = act((self, { outbox }) => waitFor(m => m.type === 'go', go => sequence(() => [
   send(Other, { type: 'ask' }), send(Gone, 'last'), send(outbox, { type: 'done' }), delay(10), kill(Other),

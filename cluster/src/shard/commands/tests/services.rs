@@ -1,4 +1,4 @@
-//! The queues of services as version 1 of `vm::semantics` keeps them: rests, answers.
+//! Tests of the service queues of semantics version 1.
 
 use super::*;
 use crate::codes;
@@ -6,7 +6,7 @@ use crate::entries::action::ServiceCall;
 use crate::entries::command::{EffectDone, EffectResult};
 use crate::record::MessageFate;
 
-/// A shard that has not gone on to version 2.
+/// Returns a shard in semantics version 1.
 fn earlier() -> Bench {
     let mut bench = Bench::empty();
     bench.shard.workers.outbox.records.semantics = 1;
@@ -120,7 +120,7 @@ fn what_the_bus_can_never_take_is_given_up_at_once_and_holds_nothing_up() {
     let reason = "it has too many bytes".into();
     bench.one(done(&first, EffectResult::TooLarge { reason }));
     assert_eq!(bench.dead(), [codes::TOO_LARGE]);
-    assert_eq!(bench.timer(), None, "the service does not rest");
+    assert_eq!(bench.timer(), None, "the service does not back off");
     let second = calls(&bench.last.actions)[0].clone();
     bench.one(done(&second, EffectResult::Acknowledged));
     assert!(bench.shard.rebuild_actions().unwrap().is_empty());
@@ -166,7 +166,7 @@ fn a_deployed_worker_takes_what_waited_for_a_service_of_its_name() {
     assert!(bench.shard.rebuild_actions().unwrap().is_empty());
 }
 
-/// A worker of shard 0 of 64 whose name's home is elsewhere for all built-in names.
+/// Returns shard 0 of 64, which is not the home shard of any built-in name.
 fn of_many() -> Bench {
     let mut bench = Bench::of(64);
     bench.shard.workers.outbox.records.semantics = 1;
@@ -174,7 +174,7 @@ fn of_many() -> Bench {
     bench
 }
 
-/// An instance that lives in shard 0.
+/// Returns an instance in shard 0.
 fn local(bench: &Bench) -> String {
     let at = |key: &u32| {
         bench
@@ -232,7 +232,11 @@ fn a_worker_of_a_built_in_name_takes_its_place() {
         let sends = bench.last.actions.iter();
         sends.filter(|one| matches!(one, Action::Send(_))).count()
     };
-    assert_eq!(sent(&bench), 1, "what waited goes to the home of the name");
+    assert_eq!(
+        sent(&bench),
+        1,
+        "the queued message goes to the name's home shard"
+    );
     bench.send(&sender, &[Do::Send("Http".into(), None, vec![])]);
     assert_eq!((sent(&bench), calls(&bench.last.actions).len()), (1, 0));
 }

@@ -1,4 +1,4 @@
-//! Starts and kills through a door.
+//! Tests of starts and kills from a gateway.
 
 use super::*;
 use crate::codes;
@@ -14,7 +14,11 @@ fn a_start_runs_once_for_a_key() {
     bench.send("Task/one", &[Do::Complete]);
     assert_eq!(bench.status("Task/one"), "completed");
     receipt(bench.start("Task/one", &[Do::Add(4)]));
-    assert_eq!(bench.count("Task/one"), 4, "a new run begins anew");
+    assert_eq!(
+        bench.count("Task/one"),
+        4,
+        "a new run starts without the old state"
+    );
 }
 
 #[test]
@@ -65,7 +69,7 @@ fn the_first_message_of_a_start_comes_after_it() {
         message: Some(Do::body(&[Do::Add(10)])),
     })));
     assert_eq!(bench.count("Task/m"), 11);
-    // Its id is known to whoever knows that of the start.
+    // The message's id derives from the start's id.
     let id = MessageId::first_of(started.message);
     let message = query::message(bench.shard.store(), id).unwrap().unwrap();
     assert_eq!(message.stamp.cause, Some(started.message));
@@ -101,7 +105,7 @@ fn a_message_for_runs_that_there_are_starts_none() {
     };
     let refused = |outcome: Outcome| match outcome {
         Outcome::Refused(refusal) => refusal.code,
-        other => panic!("not refused: {other:?}"),
+        other => panic!("not rejected: {other:?}"),
     };
     assert_eq!(refused(existing(&mut bench)), crate::codes::ENDED);
     assert_eq!(bench.status("Counter/a"), "none");
@@ -111,5 +115,5 @@ fn a_message_for_runs_that_there_are_starts_none() {
     bench.kill("Counter/a");
     assert_eq!(refused(existing(&mut bench)), crate::codes::ENDED);
     assert_eq!(bench.status("Counter/a"), "killed");
-    assert!(bench.dead().is_empty(), "its client was told");
+    assert!(bench.dead().is_empty(), "its client got a rejection");
 }

@@ -1,4 +1,4 @@
-//! Timers in shard time.
+//! Tests of timers.
 
 use super::*;
 
@@ -12,7 +12,7 @@ fn a_delay_keeps_messages_and_then_takes_them_in_order() {
     assert_eq!(bench.view("Counter/a").unwrap().mailbox, 2);
     bench.pass(499);
     assert_eq!(bench.count("Counter/a"), 0);
-    assert_eq!(bench.timer(), Some(1500), "announced anew");
+    assert_eq!(bench.timer(), Some(1500), "announced again");
     bench.pass(1);
     assert_eq!(bench.count("Counter/a"), 111);
     assert_eq!(bench.view("Counter/a").unwrap().mailbox, 0);
@@ -83,7 +83,7 @@ fn a_new_leader_looks_in_time_though_the_first_timer_was_cancelled() {
     bench.kill("Counter/a");
     let owed = bench.shard.rebuild_actions().unwrap();
     bench.send("Counter/b", &[Do::Delay(1000, vec![Do::Add(1)])]);
-    // The new timer is told, or the leader looks before it is due.
+    // Either the new timer is announced, or the leader checks before it is due.
     let told = bench.timer();
     let looks = owed.iter().find_map(|action| match action {
         Action::Timer { at_ms } => Some(*at_ms),

@@ -1,4 +1,4 @@
-//! Calls whose worker gives no reply.
+//! Tests of calls that their worker never answers.
 
 use super::calls::{Pair, history, replay};
 use super::dispatch::result;
@@ -7,7 +7,7 @@ use super::waits::output;
 use super::*;
 use crate::entries::command::{DeadLetterRequest, RestartRequest};
 
-/// A worker that takes questions in many ways, and one that asks it.
+/// A worker that handles calls in several ways, and one that calls it.
 const SHOP: &str = "
 export const Till = act((self, { complete, fail }) => whileLoop(() => waitFor(m => m.way, m => sequence(() => [
   whenState(readState(m, m => m.way === 'throws'), send(self, readState(m, m => m.no.such))),
@@ -36,7 +36,7 @@ fn shop() -> Bench {
     bench
 }
 
-/// What the last call was told.
+/// Returns the result of the last call.
 fn heard(bench: &Bench) -> String {
     output(bench, "Buy/a").pop().unwrap_or_default()
 }
@@ -96,7 +96,7 @@ fn a_question_to_a_run_that_is_over_is_refused() {
 fn what_a_worker_holds_when_it_is_killed_is_refused() {
     let mut bench = shop();
     say(&mut bench, "Buy/a", &ask("waits", "x"));
-    assert_eq!(output(&bench, "Buy/a").len(), 0, "it is at work");
+    assert_eq!(output(&bench, "Buy/a").len(), 0, "the call is in progress");
     bench.kill("Till/x");
     assert!(heard(&bench).contains("[E-killed] it was killed"));
 }
@@ -115,14 +115,14 @@ fn an_answer_is_all_that_a_call_hears() {
     let heard = output(&pair.0[0], &buy);
     assert_eq!([&heard[0], &heard[2]], [r#""paid""#; 2]);
     assert!(heard[1].contains("gives no reply"), "{heard:?}");
-    // The start, and each time a message and what became of the call.
+    // The start, and a message and a reply for each call.
     assert_eq!(history(&pair.0[0], &buy).len(), 7);
     for (bench, of) in [(&pair.0[0], buy), (&pair.0[1], format!("Till/{till}"))] {
         assert_eq!(replay(bench, &of, "shop.js", SHOP).first_difference, None);
     }
 }
 
-/// A worker that fails until it is mended, and calls that say in different ways what is done then.
+/// A worker that fails until it is fixed, and callers that handle the failure in different ways.
 const WAYS: &str = "
 export const Till = act(self => whileLoop(() => waitFor(m => m.pay, m => reply(m, readState(m, m => MENDED)))), { daemon: true });
 export const Waits = act((self, { complete }) => call(Till, { pay: 1 }, complete));
@@ -145,7 +145,7 @@ fn what_hears_no_refusal_waits_until_the_worker_is_mended() {
     assert_eq!(
         bench.status("Again/a"),
         "running",
-        "it rests before it asks again"
+        "it backs off before it retries"
     );
     assert_eq!(bench.status("Tries/a"), "completed");
     assert_eq!(bench.status("Trip/a"), "failed");

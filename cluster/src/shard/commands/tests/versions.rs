@@ -1,4 +1,4 @@
-//! Shards that follow different versions of `vm::semantics`, one beside the other or one after the other.
+//! Tests of shards with different semantics versions, side by side or across an upgrade.
 
 use super::calls::{Pair, history, replay};
 use super::dispatch::result;
@@ -29,7 +29,7 @@ fn a_call_is_answered_where_the_home_of_the_service_follows_an_earlier_version()
         (EffectResult::Answer(body("125")), "125"),
     ];
     for (answer, expected) in answers {
-        // What stands in braces says which shard it is.
+        // The group in braces determines the shard.
         let asker = format!("Asker/{{{key}}}{expected}");
         say(&mut pair.0[0], &asker, r#"{ "go": true }"#);
         pair.settle(false);
@@ -38,7 +38,7 @@ fn a_call_is_answered_where_the_home_of_the_service_follows_an_earlier_version()
             Action::Perform(call) => Some(call),
             _ => None,
         });
-        let call = call.expect("the service is asked as the earlier version does");
+        let call = call.expect("the request uses the version 1 queue");
         pair.0[1].one(Command::EffectDone(EffectDone {
             service: call.service,
             message: call.stamp.id,

@@ -1,4 +1,4 @@
-//! Scripts that wait in a shard: for a time, in several branches, and across a failure.
+//! Tests of scripts that wait: with timeouts, in several branches, and across a failure.
 
 use super::scripts::{bench, say};
 use super::*;
@@ -41,7 +41,7 @@ fn a_worker_that_fails_is_back_at_a_wait_whose_time_goes_on() {
     let mut bench = bench(&[("order.js", ORDER)]);
     bench.now_ms += 950;
     say(&mut bench, "Order", r#"{ "type": "paid", "bad": true }"#);
-    // The time is over during the rest, and counts after it.
+    // The timeout expires during the backoff, and fires after it.
     bench.pass(60);
     assert_eq!(output(&bench, "Order/default"), [] as [&str; 0]);
     bench.pass(50);
@@ -94,8 +94,8 @@ fn a_message_that_no_branch_wants_yet_keeps_its_place() {
         let dropped = outcomes
             .iter()
             .filter(|outcome| **outcome == TurnOutcome::Dropped);
-        assert_eq!(dropped.count(), 1, "what nobody wanted in the end");
-        assert_eq!(outcomes.len(), 7, "an offer that is not taken is no step");
+        assert_eq!(dropped.count(), 1, "the message that no branch matched");
+        assert_eq!(outcomes.len(), 7, "deferring a message is not a step");
     }
 }
 
@@ -116,7 +116,7 @@ fn all_timers_of_branches_are_given_after_a_rest() {
     let mut bench = bench(&[("branches.js", BRANCHES)]);
     bench.now_ms += 45;
     say(&mut bench, "Pair", r#"{"bad":true}"#);
-    // Until 145: all timers come due during the rest.
+    // The backoff lasts until 145, so all timers fire during it.
     bench.pass(80);
     assert_eq!(output(&bench, "Pair/default"), [] as [&str; 0]);
     bench.pass(20);

@@ -1,7 +1,7 @@
-//! Replies to clients, which are stored apart from the instance that gave them.
+//! Removes replies to clients, which are stored apart from the instance that sent them.
 //!
-//! They have limits of their own. They are removed with the run only if its worker has the option `retention`, so other
-//! workers pay nothing for the index. Dead letters are unhandled work, and stay until somebody retries or discards them.
+//! Replies have their own limits. They are removed with the run only if its worker has the `retention` option, so other
+//! workers pay nothing for the index. Dead letters are unhandled work, and stay until they are retried or discarded.
 
 use transport::MessageId;
 
@@ -9,11 +9,11 @@ use crate::keys::{self, decode, step};
 use crate::record::{InstanceRecord, TurnInput};
 use crate::shard::{Outbox, Records, ShardError};
 
-/// One reply in so many, chosen by its hashed id, sweeps the index of its instance.
+/// One in this many replies, chosen by its hashed id, sweeps the index of its instance.
 const SWEEP_EVERY: u64 = 64;
 
 impl Outbox {
-    /// Whether the replies of an instance are removed with its runs.
+    /// Returns whether the replies of an instance are removed with its runs.
     pub(super) fn has_own_retention(
         &mut self,
         record: &InstanceRecord,
@@ -26,7 +26,7 @@ impl Outbox {
         Ok(facts.is_some_and(|facts| facts.retention_ms.is_some()))
     }
 
-    /// Notes whose reply a client gets. History cannot tell later, because its steps may be pruned early.
+    /// Indexes a reply under its instance. History cannot serve as the index, because its steps may be pruned early.
     pub(in crate::shard) fn index_reply(
         &mut self,
         record: &InstanceRecord,
@@ -54,7 +54,7 @@ impl Records {
         vm::semantics::prunes_replies(self.semantics)
     }
 
-    /// Removes at most `most` indexed replies that were given until a time, and returns how many.
+    /// Removes up to `most` indexed replies sent by `until_ms`, and returns their number.
     pub(super) fn remove_replies(
         &mut self,
         record: &InstanceRecord,

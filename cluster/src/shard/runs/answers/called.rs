@@ -1,8 +1,6 @@
-//! Children whose ends their parents wait for: the end is the reply to a call.
+//! Children whose result is the reply to a call of their parent.
 //!
-//! Before it: a spawn that has the number of a call. After it: `answers`, in the parent's shard.
-//! Guarantees: each such child gives one reply, also one that could not be started; where nobody waits for it any more,
-//! it is cancelled. Leaves to others: what the parent does with the end (`vm`), the words of it (`engine::exit`).
+//! Each such child produces exactly one reply, even if it cannot start. It is cancelled if the parent stops waiting.
 
 use vm::{CallId, Intent};
 
@@ -16,7 +14,7 @@ use crate::shard::turns::scheduled::is_of_clock;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
 impl Workers {
-    /// Starts a child whose end is the reply to a call.
+    /// Starts a child whose result is the reply to a call.
     pub(crate) fn start_called(&mut self, called: &Called) -> Result<(), ShardError> {
         let child = &called.spawn.child;
         if is_of_clock(called.call) && self.is_running(child)?.is_some() {
@@ -30,7 +28,7 @@ impl Workers {
         }
     }
 
-    /// Nobody waits for the end of a child any more: it is cancelled.
+    /// Cancels a child whose parent no longer waits for it.
     pub(crate) fn leave_child(&mut self, call: CallId, message: Message) -> Result<(), ShardError> {
         let home = self.outbox.records.shard_of(&message.to);
         if home != self.outbox.records.identity.shard {
@@ -60,7 +58,7 @@ impl Workers {
 }
 
 impl Outbox {
-    /// Tells a parent that its child could not be started.
+    /// Replies to a parent that its child could not start.
     pub(crate) fn refuse_call(
         &mut self,
         called: &Called,
@@ -85,7 +83,7 @@ impl Outbox {
 }
 
 impl Records {
-    /// Notes whose call the end of an instance is the reply to.
+    /// Stores the call that receives an instance's result.
     pub(crate) fn keep_caller(&mut self, slot: u64, call: CallId) {
         let bytes = keys::encode_record(&call);
         self.meta.link(keys::CALLER, &bytes);
@@ -98,7 +96,7 @@ impl Records {
         Ok(bytes.map(|bytes| decode(&key, &bytes)).transpose()?)
     }
 
-    /// The same, for the only reply.
+    /// Removes and returns the call that receives an instance's result.
     pub(crate) fn take_caller(&mut self, slot: u64) -> Result<Option<CallId>, ShardError> {
         let call = self.caller(slot)?;
         if call.is_some() {

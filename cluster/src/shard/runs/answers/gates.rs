@@ -1,9 +1,7 @@
-//! Gates: where runs of a worker with the option `limit` wait until they may begin.
+//! Limiters, at which the runs of a worker with the `limit` option wait to start.
 //!
-//! Before it: the call with which such a run begins, and the end of the run. After it: `answers`, which lets the run go on.
-//! Guarantees: runs begin in the order in which they came to the gate, and each end makes its place free, whatever the end
-//! is. After the loss of a quorum more runs than that may work for a while, but no place is lost, and no run waits for ever.
-//! Leaves to others: what the script says (`compiler`), who calls (`vm`).
+//! Runs start in the order in which they reached the limiter, and release their slot however they end. After the loss
+//! of a quorum the limit may be exceeded for a while, but no slot leaks and no run waits forever.
 
 use transport::{Address, ShardId, Stamp};
 use vm::{CallId, Intent};
@@ -17,7 +15,7 @@ use crate::shard::state::timers::TimerKind;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
 impl Workers {
-    /// A run asks to begin, or has ended.
+    /// Handles a request for a slot, a change of the limit, or the release of a slot.
     pub(crate) fn at_gate(&mut self, message: Message) -> Result<(), ShardError> {
         let home = self.outbox.records.shard_of(&message.to);
         if home != self.outbox.records.identity.shard {
@@ -41,7 +39,7 @@ impl Workers {
                     .note_message(&message, MessageFate::Waiting);
                 self.outbox.notify_schedule(from, &message.stamp)?;
             }
-            // It waits already, and its worker has another limit now.
+            // The run is already queued, and its worker now has a different limit.
             (Intent::Tell, Some(_)) => self.take_rule(&at, &mut gate, rule),
             (Intent::Withdraw(call), _) => self.outbox.records.leave_gate(&at, &mut gate, call)?,
             _ => {
@@ -53,7 +51,7 @@ impl Workers {
         self.open_gate(&at, gate)
     }
 
-    /// Takes what the worker's limit is now. The time in which starts are counted ends when the new one says.
+    /// Applies the worker's current limit, and moves the end of the rate window to match it.
     fn take_rule(&mut self, (address, group): &(Address, u64), gate: &mut Gate, rule: Rule) {
         let every = |rule: &Rule| rule.starts.map(|(_, every_ms)| every_ms);
         let (before, now) = (every(&gate.rule), every(&rule));
@@ -111,7 +109,7 @@ impl Workers {
         );
     }
 
-    /// Lets runs begin as long as there is room, and keeps the gate as it is then.
+    /// Admits queued runs while there is capacity, then stores the limiter.
     fn open_gate(&mut self, at: &(Address, u64), mut gate: Gate) -> Result<(), ShardError> {
         let mut waits = true;
         while gate.has_room() {
@@ -129,7 +127,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Tells a run that it may begin.
+    /// Admits a run by replying to its request.
     fn begin_at(
         &mut self,
         at: &(Address, u64),
@@ -176,7 +174,8 @@ impl Workers {
         }))
     }
 
-    /// Counts no run of a shard that may have forgotten it, nor of other shards where this one may have forgotten ends.
+    /// Frees slots after a recovery: those of runs in the recovered shard, or those of all remote runs if this shard
+    /// was recovered.
     pub(in crate::shard) fn forget_places(
         &mut self,
         of: Option<ShardId>,
@@ -198,7 +197,8 @@ impl Workers {
         self.outbox.resume_due_runs()
     }
 
-    /// Has runs ask again that wait at gates of one other shard, or of all others: their question may be lost, or its answer.
+    /// Repeats the slot requests to the limiters of one other shard, or of all, because a request or its reply may be
+    /// lost.
     pub(in crate::shard) fn ask_gates_again(
         &mut self,
         of: Option<ShardId>,
@@ -208,7 +208,7 @@ impl Workers {
             let question: Question = decode(&key, &bytes)?;
             let (gate, _, asker, call) = &question;
             let home = self.outbox.records.shard_of(gate);
-            // A gate of this shard knows what its runs know.
+            // A limiter in this shard is consistent with the shard's runs.
             if home == here || of.is_some_and(|shard| shard != home) {
                 continue;
             }
@@ -228,7 +228,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Whether the run still waits that a gate lets begin.
+    /// Returns whether the run that a limiter admitted is still running.
     pub(super) fn waits_at_gate(
         &mut self,
         instance: &Address,
@@ -245,7 +245,7 @@ impl Workers {
 }
 
 impl Outbox {
-    /// Takes a question back and asks it anew: the gate may know it, or have answered it, and counts the run once then.
+    /// Withdraws a request and sends it again, so that the limiter counts the run once even if it knew the request.
     fn ask_gate_again(
         &mut self,
         cause: &Stamp,
@@ -266,7 +266,7 @@ impl Outbox {
         Ok(())
     }
 
-    /// Gives a place back to a gate that no run has taken.
+    /// Releases a slot that no run is waiting for.
     pub(super) fn give_place_back(
         &mut self,
         call: CallId,
@@ -287,7 +287,7 @@ impl Outbox {
         }))
     }
 
-    /// The run of an instance is over, or begins again: its place is free.
+    /// Releases the slot of a run that ends or restarts.
     pub(crate) fn leave_place(&mut self, record: &InstanceRecord) -> Result<(), ShardError> {
         let key = keys::place(record.slot);
         let Some(bytes) = self.records.store.get(&key)? else {
@@ -310,9 +310,9 @@ impl Outbox {
 }
 
 impl Records {
-    /// Notes at which gate the run of an instance has asked for a place, and how.
+    /// Stores a run's request for a slot.
     pub(crate) fn keep_place(&mut self, instance: &InstanceRecord, gate: &Address, body: &Body) {
-        // It is the first that the run asks.
+        // It is the run's first call.
         let (run, number) = (instance.run.0, 0);
         let call = CallId { run, number };
         let bytes = keys::encode_record(&(gate, body, &instance.address, call));
@@ -337,12 +337,12 @@ impl Records {
         Ok(gate)
     }
 
-    /// Whether rate limits count the starts in a sliding window. A fixed one admits twice the rate around its end.
+    /// Returns whether rate limits use a sliding window. A fixed one admits twice the rate around its end.
     fn slides_windows(&self) -> bool {
         vm::semantics::slides_rate_windows(self.semantics)
     }
 
-    /// Whether the addresses of runs that hold slots are stored, to find deadlocks.
+    /// Returns whether the addresses of slot holders are stored, for deadlock detection.
     fn names_holders(&self) -> bool {
         vm::semantics::tracks_slot_holders(self.semantics)
     }
@@ -382,7 +382,7 @@ impl Records {
         gate.next += 1;
     }
 
-    /// Takes the run that has waited longest.
+    /// Removes and returns the run that has waited longest.
     fn first_at(&mut self, at: &(Address, u64)) -> Result<Option<Waiting>, ShardError> {
         let (from, until) = range(at);
         let first = self.store.scan(&from, Some(&until), 1)?;
@@ -393,7 +393,7 @@ impl Records {
         Ok(Some(decode(&key, &bytes)?))
     }
 
-    /// A run has ended: inside, or while it waited.
+    /// Removes an ended run from the slot holders or from the queue.
     fn leave_gate(
         &mut self,
         at: &(Address, u64),
@@ -424,7 +424,7 @@ impl Records {
     }
 }
 
-/// The keys of the runs that wait at a gate.
+/// Returns the key range of a limiter's queue.
 fn range((address, group): &(Address, u64)) -> (Vec<u8>, Vec<u8>) {
     let key = |number| keys::at_gate(address, *group, number);
     (key(0), key(u64::MAX))

@@ -1,8 +1,7 @@
-//! Questions that come again because no reply came in time: a worker hears each once.
+//! Deduplicates calls that are retried after a timeout, so that a worker processes each call once.
 //!
-//! Before it: `deliver`, and replies. After it: the worker, where the question is new to it, or where it has let go of it
-//! without a reply: then that is another chance. Guarantees: no question is taken while an earlier one with its call is in
-//! the mailbox, at work, or answered. Leaves to others: services, which know a step by its key.
+//! A retry is dropped while the earlier request is in the mailbox, in progress, or answered. It is delivered if the
+//! worker dropped the earlier request without a reply. Services deduplicate by step key instead.
 
 use transport::{Address, MessageId};
 use vm::{CallId, Intent};
@@ -17,7 +16,8 @@ use crate::shard::turns::deliver::key_of_call;
 use crate::shard::{Records, ShardError, Workers};
 
 impl Workers {
-    /// Whether a worker has answered the question of a call, or is to answer it yet. If not, it is about to hear it.
+    /// Returns whether the worker has answered this call or still may. Otherwise records the message as the call's
+    /// request.
     pub(in crate::shard) fn has_heard(
         &mut self,
         call: CallId,
@@ -38,7 +38,7 @@ impl Workers {
         Ok(has_heard)
     }
 
-    /// Whether a question without an answer waits in the mailbox, or is at work.
+    /// Returns whether an unanswered request is in the mailbox or in progress.
     fn is_open(
         &mut self,
         call: CallId,
@@ -69,7 +69,7 @@ impl Workers {
 }
 
 impl Records {
-    /// What a worker says may answer a call that would ask again.
+    /// Marks a retryable call as answered.
     pub(in crate::shard) fn note_answer(
         &mut self,
         intent: Intent,
@@ -113,7 +113,7 @@ impl Records {
     }
 }
 
-/// The call as an idempotency key: it is kept and forgotten as those of clients.
+/// Converts a call to an idempotency key, which is stored and expires like a client's.
 fn as_key(call: CallId) -> Idempotency {
     Idempotency {
         key: format!("call {}", key_of_call(call)),

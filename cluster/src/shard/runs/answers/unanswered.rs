@@ -1,9 +1,7 @@
-//! Questions that a worker fails on, or leaves behind at its end. Their calls hear so.
+//! Sends an error to callers whose request a worker failed on, or left unanswered at its end.
 //!
-//! Before it: turns that fail, ends of runs, dead letters. After it: `answers`, in the shard of whoever called.
-//! Guarantees: a question is refused once no run can answer it any more. A call that does not say what is done then hears of
-//! no dead letter, since that may be sent again, and of no end that is none of a failure. A daemon that goes on may choose
-//! not to answer. Leaves to others: what a call says (`vm`), the words of it (`engine::exit`).
+//! A call fails once no run can answer it. A dead letter, which may be retried, and a successful end fail only calls
+//! that specify how to handle a missing reply. A daemon that keeps running may choose not to answer.
 
 use transport::{Address, Stamp};
 use vm::{CallId, Intent};
@@ -17,10 +15,10 @@ use crate::shard::turns::effects::resolve;
 use crate::shard::turns::turn::Given;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
-/// A question, and who asked.
+/// An accepted call and its caller.
 pub(in crate::shard) type Question = (CallId, Address);
 
-/// What a turn that failed may leave without an answer.
+/// The calls that a turn may leave unanswered, and the error to send them.
 pub(in crate::shard) struct Open {
     questions: Vec<Question>,
     why: Thrown,
@@ -28,7 +26,7 @@ pub(in crate::shard) struct Open {
 }
 
 impl Records {
-    /// What a run holds before a turn.
+    /// Returns the calls that a run holds before a turn.
     pub(in crate::shard) fn questions(&self, instance: &Instance) -> Vec<Question> {
         match vm::semantics::reports_missing_replies(self.semantics) {
             true => questions_of(instance),
@@ -36,8 +34,8 @@ impl Records {
         }
     }
 
-    /// What a turn may have left without an answer, where it failed or ended the run. The message of a turn that threw is
-    /// none of it: that is a dead letter.
+    /// Returns the calls that a turn may have left unanswered by failing or ending the run. The message of a turn that
+    /// threw is excluded, because it becomes a dead letter.
     pub(in crate::shard) fn left_open(
         &self,
         instance: &Instance,
@@ -64,7 +62,7 @@ impl Records {
         })
     }
 
-    /// Refuses what a run holds no more after a turn that failed.
+    /// Fails the calls that a run no longer holds after a failed turn.
     pub(in crate::shard) fn refuse_let_go(&mut self, instance: &Instance, open: Open) {
         let held = questions_of(instance);
         let record = &instance.record;
@@ -76,7 +74,7 @@ impl Records {
         }
     }
 
-    /// Refuses the question that a dead letter asks.
+    /// Fails the call of a message that became a dead letter.
     pub(in crate::shard) fn refuse_letter(&mut self, letter: &Message, cause: &Failure) {
         if let (Intent::Ask(call), Some(from)) = (letter.intent, &letter.from)
             && call.hears_refusals()
@@ -87,7 +85,7 @@ impl Records {
         }
     }
 
-    /// `by` is who does not reply, what caused that, and the messages in a row before it.
+    /// Queues an error reply. `by` is the callee, the cause, and the length of the message chain.
     fn refuse_call(&mut self, question: Question, by: (&Address, &Stamp, u32), why: &Thrown) {
         let ((call, to), (from, cause, hops)) = (question, by);
         let stamp = self.own_stamp(Some(cause));
@@ -104,7 +102,7 @@ impl Records {
 }
 
 impl Outbox {
-    /// Refuses all that a run holds, where that ends without a turn.
+    /// Fails all calls that a run holds, when it ends without a turn.
     pub(in crate::shard) fn refuse_held(
         &mut self,
         instance: &mut Instance,
@@ -125,7 +123,7 @@ impl Outbox {
 }
 
 impl Workers {
-    /// Tells calls what the command has refused, and runs what follows from that as far as its budget allows.
+    /// Sends the command's error replies, and runs the resulting jobs within its budget.
     pub(in crate::shard) fn tell_refused(&mut self) -> Result<(), ShardError> {
         while !self.outbox.records.refusals.is_empty() {
             for message in std::mem::take(&mut self.outbox.records.refusals) {
@@ -137,7 +135,7 @@ impl Workers {
     }
 }
 
-/// What a run had, or was given, and did not answer before it completed: of calls that say what is done then.
+/// Returns the calls that a completed run left unanswered, if they specify how to handle a missing reply.
 fn left_behind(mut questions: Vec<Question>, given: &Given, ran: &Ran) -> Vec<Question> {
     if let TurnInput::Message {
         from: Some(from),
@@ -158,10 +156,10 @@ fn killed(what: &str) -> Thrown {
     Failure::new(codes::KILLED, what).into()
 }
 
-/// The questions of other workers that a run holds.
+/// Returns the calls from other workers that a run holds.
 fn questions_of(instance: &Instance) -> Vec<Question> {
     let questions = instance.run.iter().flat_map(|run| run.unanswered());
-    // Whoever asked has an address.
+    // Every caller has an address.
     let resolved =
         questions.filter_map(|(call, from)| Some((call, resolve(&instance.record, &from).ok()?)));
     resolved.collect()

@@ -1,9 +1,7 @@
-//! Running instances that take another program.
+//! Migrates running instances to another program.
 //!
-//! Before it: `Migrate`. After it: the turns of what waited for them.
-//! Guarantees: an instance moves whole or stays as it is; its mailbox is offered again from the first message, and a
-//! rest after a failure is over, since the new program may have mended it. Leaves to others: where a run goes on
-//! (`engine`).
+//! An instance is migrated completely or not at all. Afterwards its mailbox is offered again from the first message,
+//! and any backoff ends, because the new program may fix the failure.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -23,15 +21,15 @@ use crate::shard::turns::turn::Given;
 use crate::shard::{Records, ShardError, Workers};
 use crate::store::{prefix_end, successor};
 
-/// Instances that one command looks at.
+/// The number of instances that one command scans.
 const MOVED_PAGE: usize = 256;
-/// Instructions after which a command moves no further instance.
+/// The number of instructions after which a command migrates no further instance.
 const MOVED_INSTRUCTIONS: u64 = 5_000_000;
 
 type Ways = Vec<(ProgramId, Box<dyn Migration>)>;
 
 impl Workers {
-    /// Moves the next instances of a name.
+    /// Migrates the next page of a name's instances.
     pub(crate) fn migrate(
         &mut self,
         migrate: &Migrate,
@@ -46,7 +44,7 @@ impl Workers {
             Ok(ways) => ways,
             Err(reason) => return Ok(Err(reason)),
         };
-        // What the commands before it in this entry changed counts too.
+        // Include the changes of earlier commands in this entry.
         self.fold();
         let prefix = keys::instance(&migrate.name.without_key());
         let from = migrate.after.as_ref();
@@ -79,7 +77,7 @@ impl Workers {
         Ok(Ok(Migrated { moved, next }))
     }
 
-    /// Moves an instance; none where it stays, else what that took.
+    /// Migrates one instance. Returns the instructions used, or `None` if it was not migrated.
     fn migrate_one(
         &mut self,
         address: &Address,
@@ -94,7 +92,7 @@ impl Workers {
             .outbox
             .program_of(&instance)?
             .worker(&instance.record.worker);
-        // One that begins anew after its rest has no place to go on from.
+        // An instance that restarts from the beginning after its backoff has no position to migrate.
         let begins_anew = instance.record.rests_until_ms.is_some()
             && facts.is_some_and(|facts| facts.restarts_from_start);
         let moved = match begins_anew {
@@ -160,7 +158,8 @@ impl Workers {
         if let Some(run) = &mut *instance.run {
             let records = &mut self.outbox.records;
             match facts.is_some_and(|facts| facts.labelled) {
-                // A run that has left its state has nothing to make other labels of: it keeps those it has.
+                // A run that has exited its state block has nothing to compute labels from, so it keeps its current
+                // ones.
                 true => records.label(&instance.record, &mut **run)?,
                 false => records.set_labels(&instance.record, &LabelsRecord::default())?,
             }
@@ -177,7 +176,7 @@ impl Workers {
 }
 
 impl Records {
-    /// None where it stays. A panic counts as a reason for that.
+    /// Computes the migrated run. Returns `None` if the migration is impossible or panics.
     fn move_run(
         &self,
         instance: &Instance,

@@ -1,15 +1,13 @@
-//! Takes over the queues that earlier versions kept for services (`shard::services`).
+//! Converts the service queues of semantics version 1 to dispatcher requests.
 //!
-//! Before it: the command with which a shard begins to keep requests as this version does. After it: `dispatch`.
-//! Guarantees: every message that waited waits on, in its order, with its attempts and its time. Leaves to others:
-//! queues of shards that go on as before.
+//! Every message keeps its order, attempt count and expiry time.
 
 use super::ShardError;
 use crate::record::{RequestPlace, RequestRecord};
 use crate::shard::Workers;
 
 impl Workers {
-    /// Makes requests of all messages that wait for services.
+    /// Moves all queued service messages to dispatchers.
     pub(crate) fn adopt_services(&mut self) -> Result<(), ShardError> {
         for service in self.services.names() {
             for item in self.service_items(&service)? {

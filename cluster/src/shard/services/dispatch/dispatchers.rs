@@ -1,7 +1,6 @@
-//! The services of a shard in memory: for each, the requests that the leader makes now.
+//! The in-memory state of dispatchers: for each service, the window of requests in flight.
 //!
-//! Before it: the store. After it: `dispatch`. Guarantees: nothing that is stored depends on which requests are in
-//! memory, so replicas that opened their stores at other times agree. Leaves to others: which requests may be made.
+//! No stored state depends on the windows, so replicas agree even if they opened their stores at different times.
 
 use crate::shard::Workers;
 use std::collections::BTreeMap;
@@ -17,10 +16,10 @@ use crate::query;
 use crate::record::DispatcherRecord;
 use crate::store::{StateRead, StateStore};
 
-/// One service in memory.
+/// The in-memory state of one service.
 pub(super) struct Dispatcher {
     pub(super) record: DispatcherRecord,
-    /// The requests that the leader makes now, by their numbers. Nothing that is stored depends on it.
+    /// The requests in flight, by number.
     pub(super) window: BTreeMap<u64, MessageId>,
     /// The queues of `Http`, whose limit applies to each host.
     hosts: Option<HostQueues>,
@@ -54,7 +53,7 @@ impl Dispatchers {
         }
     }
 
-    /// What a new leader has to ask: an earlier one may have asked it.
+    /// Returns the requests that a new leader must send. An earlier leader may have sent them already.
     pub(crate) fn owed(&self, store: &dyn StateRead) -> Result<Vec<Action>, ShardError> {
         let mut owed = Vec::new();
         let windows = self.all.values().map(|dispatcher| &dispatcher.window);
@@ -97,7 +96,7 @@ impl Dispatcher {
         }
     }
 
-    /// Fills the window with requests that may be made. Returns those that came into it.
+    /// Fills the window with ready requests, and returns the added ones.
     pub(super) fn fill(&mut self, store: &dyn StateRead) -> Result<Vec<MessageId>, ShardError> {
         match self.hosts {
             Some(_) => self.fill_by_host(store),
@@ -144,7 +143,7 @@ impl Dispatcher {
 }
 
 impl Workers {
-    /// The dispatcher of a service, which is made where there is none.
+    /// Returns the dispatcher of a service, creating it if necessary.
     pub(super) fn dispatcher(&mut self, service: &Address) -> &mut Dispatcher {
         if !self.dispatchers.all.contains_key(service) {
             self.outbox.records.meta.slots += 1;

@@ -12,8 +12,8 @@ use vm::Data;
 use crate::limits::SERVICE_ROOM_MAX;
 use crate::message::Body;
 
-/// Open requests from which on only idle hosts get another one. The remaining capacity is reserved for them, because a
-/// few slow hosts would otherwise use all of it.
+/// The number of open requests from which only idle hosts get another one. The remaining capacity is reserved for them,
+/// because a few slow hosts would otherwise use all of it.
 const SHARED_MAX: u64 = SERVICE_ROOM_MAX / 2;
 
 /// Scheme, host and port.
@@ -46,7 +46,7 @@ pub(super) struct HostQueues {
 }
 
 impl HostQueues {
-    /// The first number that has not been added yet.
+    /// Returns the first number that has not been added yet.
     pub(super) fn next_number(&self) -> u64 {
         self.last + 1
     }
@@ -100,7 +100,7 @@ impl HostQueues {
     }
 }
 
-/// The origin of a request's `url`. Invalid requests share one queue; the leader rejects them immediately.
+/// Returns the origin of a request's `url`. Invalid requests share one queue; the leader rejects them immediately.
 fn origin_of(request: &Body) -> Origin {
     let request = request.data().unwrap_or_default();
     let url = request.property("url").and_then(Data::as_text);

@@ -1,4 +1,4 @@
-//! What an operator can do about an open call: retry it now, answer it, or fail it.
+//! Lets an operator retry, answer or fail an open call.
 //!
 //! A retry applies in the shard that holds the request. An answer or failure applies in the caller's shard, so that it
 //! ends the call in the same entry, wherever the request is. Each adds a line to the caller's history.
@@ -11,7 +11,7 @@ use crate::message::{Body, Message};
 use crate::record::{InstanceStatus, RequestPlace};
 use crate::shard::{ShardError, Workers};
 
-/// The code of an order for a call that is not open.
+/// The error code for a call that is not open.
 const NOT_FOUND: &str = "E-not-found";
 
 impl Workers {
@@ -52,7 +52,7 @@ impl Workers {
         reply: Body,
     ) -> Result<Option<Refusal>, ShardError> {
         let Some(service) = self.withdraw_open_call(caller, call)? else {
-            let why = format!("{caller} does not wait for this call any more");
+            let why = format!("{caller} is no longer waiting for this call");
             return Ok(Some(Refusal::new(NOT_FOUND, why)));
         };
         let message = |stamp, body, intent| Message {

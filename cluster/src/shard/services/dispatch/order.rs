@@ -1,9 +1,7 @@
-//! In which order requests are made, and how many at a time.
+//! Controls the order and concurrency of service requests.
 //!
-//! Before it: a new request, or the end of one. After it: the leader's driver. Guarantees: each `send` of an instance
-//! to an external service holds back what the instance sends there after it, until it is answered, taken or given up;
-//! no sender holds back another.
-//! Leaves to others: what a service says (`words`).
+//! A `send` to an external service blocks the instance's later messages to that service until it is answered, accepted
+//! or abandoned. Senders never block each other.
 
 use crate::shard::Workers;
 use transport::Address;
@@ -16,7 +14,7 @@ use crate::message::Message;
 use crate::record::{RequestPlace, RequestRecord};
 
 impl Workers {
-    /// Puts a new request behind what its sender has sent before.
+    /// Queues a new request behind its sender's earlier ones.
     pub(super) fn enter_request(&mut self, request: RequestRecord) -> Result<(), ShardError> {
         let service = request.message.to.without_key();
         let id = request.message.stamp.id;
@@ -67,7 +65,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Lets go what a request held back: up to the next that holds back others.
+    /// Releases the requests that this one blocked, up to and including the next blocking one.
     pub(super) fn release_sender(&mut self, message: &Message) -> Result<(), ShardError> {
         let Some(sender) = ordered_sender(message) else {
             return Ok(());
@@ -104,7 +102,7 @@ impl Workers {
         Ok(())
     }
 
-    /// The service has answered: it may be asked more at a time.
+    /// Increases the concurrency of a service that has responded.
     pub(super) fn widen(&mut self, service: &Address) {
         if is_external(service) {
             let dispatcher = self.dispatcher(service);
@@ -113,7 +111,7 @@ impl Workers {
         }
     }
 
-    /// The service has too much to do: it is asked half as much at a time.
+    /// Halves the concurrency of an overloaded service.
     pub(super) fn narrow(&mut self, service: &Address) {
         if is_external(service) {
             let dispatcher = self.dispatcher(service);
@@ -123,18 +121,18 @@ impl Workers {
     }
 }
 
-/// Built-in services keep the order by themselves where there is one, and a slow web server holds up nobody.
+/// Built-in services handle ordering themselves, so that a slow web server blocks no other request.
 fn is_external(service: &Address) -> bool {
     BuiltIn::of(service.name()).is_none()
 }
 
-/// Whose messages keep their order; clients have none.
+/// Returns the sender whose messages must stay in order. Clients have no ordering.
 pub(super) fn ordered_sender(message: &Message) -> Option<Address> {
     let sender = message.from.clone();
     sender.filter(|_| is_external(&message.to))
 }
 
-/// Whether what its sender sends after it waits for it. Who calls waits by itself.
+/// Returns whether a message blocks its sender's later ones. A call does not, because the caller itself waits.
 fn holds_back(message: &Message) -> bool {
     message.intent.asks().is_none()
 }

@@ -1,7 +1,6 @@
-//! Where a request stands: it may be made, waits for a time, or has ended.
+//! Moves requests between the sections of the request index.
 //!
-//! Before it: `order`, `words`, and timers. After it: the leader's driver. Guarantees: a request stands in one place of
-//! the index, and a timer is set for each that waits for a time. Leaves to others: who may go before whom (`order`).
+//! A request is in exactly one section, and every request that waits for a time has a timer.
 
 use crate::shard::{Records, Workers};
 use transport::{Address, MessageId};
@@ -14,7 +13,7 @@ use crate::record::{RequestPlace, RequestRecord};
 use crate::shard::state::timers::TimerKind;
 
 impl Workers {
-    /// Lets a request be made as soon as there is room.
+    /// Marks a request as ready to send.
     pub(super) fn ready_request(&mut self, request: RequestRecord) -> Result<(), ShardError> {
         let number = self.next_place(&request.message);
         let slot = self.dispatchers.slot(&request.message.to.without_key());
@@ -31,7 +30,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Lets a request wait for a time: `place` says for what.
+    /// Makes a request wait until `due_ms`, in the given state.
     pub(super) fn time_request(
         &mut self,
         request: RequestRecord,
@@ -63,7 +62,7 @@ impl Workers {
         self.ask_more(&service)
     }
 
-    /// Requests of a service whose time has come are made again, or given up.
+    /// Retries or abandons the requests of a service that are due.
     pub(crate) fn time_of_requests(&mut self, service: &Address) -> Result<(), ShardError> {
         let slot = self.dispatchers.slot(service);
         let from = keys::requests(slot, keys::RequestOrder::Timed);
@@ -92,7 +91,7 @@ impl Workers {
         self.ask_more(service)
     }
 
-    /// Takes a request out of its place, which another one or none replaces.
+    /// Removes a request from its section of the index.
     pub(super) fn leave_place(&mut self, request: &RequestRecord) {
         let service = request.message.to.without_key();
         let slot = self.dispatchers.slot(&service);
@@ -125,7 +124,7 @@ impl Workers {
         }
     }
 
-    /// A request has ended. What it held back may be made.
+    /// Removes a finished request, and releases those that it blocked.
     pub(super) fn remove_request(&mut self, request: &RequestRecord) -> Result<(), ShardError> {
         let service = request.message.to.without_key();
         self.leave_place(request);
@@ -147,7 +146,7 @@ impl Workers {
 }
 
 impl Records {
-    /// Deletes what is stored of a request, but for its place.
+    /// Deletes the records of a request, except for its index entry.
     pub(super) fn forget_request(&mut self, request: &RequestRecord) {
         let id = request.message.stamp.id;
         self.meta.link(keys::REQUEST, &id.0);

@@ -1,9 +1,8 @@
-//! Answers that come later than the response: posted by a server outside (`Http` with `webhook`), or sent by a program on the
-//! bus that had begun to work.
+//! Replies that arrive after the response: through a webhook (`Http` with `webhook`), or from a bus service that had
+//! accepted the request.
 //!
-//! Before it: a request. After it: its leader, which tells the server an address; and whoever answers, at any node.
-//! Guarantees: a step has one address, however often it is asked for; nobody can guess it, because its token is made with a
-//! secret that only this shard has; an answer that comes again is known from another one. Leaves to others: the address.
+//! A step has the same webhook address in all attempts. The address cannot be guessed, because its token derives from a
+//! secret that only this shard has. A repeated reply is distinguished from a different one.
 
 use transport::MessageId;
 
@@ -17,10 +16,10 @@ use crate::query::receipts;
 use crate::record::{RequestPlace, RequestRecord};
 use crate::shard::{Records, ShardError};
 
-/// Its use, so that the secret is that of nothing else.
+/// The key derivation context of the secret.
 const USE: &str = "troupe: answers that are posted";
 
-/// Whether the answer to a request is posted.
+/// Returns whether the request is answered through a webhook.
 fn is_posted(message: &Message) -> bool {
     BuiltIn::of(message.to.name()) == Some(BuiltIn::Http)
         && message.body.data().is_ok_and(|body| {
@@ -29,7 +28,7 @@ fn is_posted(message: &Message) -> bool {
         })
 }
 
-/// What the answer to a request is kept under.
+/// Returns the receipt scope of a request's reply.
 fn scope_of_answer(request: MessageId) -> [u8; 32] {
     blake3::derive_key("troupe: the answer to a request", &request.0)
 }
@@ -39,8 +38,8 @@ fn digest(answer: Option<&Body>) -> [u8; 32] {
 }
 
 impl Records {
-    /// Makes the secret for the first request that may need it. It comes from the chance of the entry, which the leader has
-    /// from its system, and which no worker sees.
+    /// Creates the webhook secret on the first `Http` request. It derives from the entry's entropy, which the leader
+    /// takes from the operating system and no worker sees.
     pub(super) fn prepare_answers(&mut self, service: &str) -> Result<(), QueryError> {
         let key = keys::answers();
         let is_due = BuiltIn::of(service) == Some(BuiltIn::Http)
@@ -54,7 +53,7 @@ impl Records {
         Ok(())
     }
 
-    /// Lets whoever posts an answer find the request.
+    /// Stores a receipt by which a webhook reply finds its request.
     pub(super) fn note_posted(&mut self, request: &RequestRecord) -> Result<(), ShardError> {
         if !vm::semantics::accepts_posted_replies(self.semantics) || !is_posted(&request.message) {
             return Ok(());
@@ -64,7 +63,7 @@ impl Records {
         self.keep_receipt(&scope, [0; 32], request.expires_ms, receipt)
     }
 
-    /// Keeps what an answer was that may come again, because whoever gave it did not hear that it was taken.
+    /// Stores the digest of a reply whose sender may repeat it after a lost acknowledgement.
     pub(super) fn note_late_answer(
         &mut self,
         request: &RequestRecord,
@@ -84,7 +83,7 @@ impl Records {
         )
     }
 
-    /// Whether this is the answer that the request has got.
+    /// Returns whether the report repeats the reply that the request already received.
     pub(super) fn has_taken(&self, heard: &Heard) -> Result<bool, ShardError> {
         let Word::Answer(answer) = &heard.word else {
             return Ok(false);

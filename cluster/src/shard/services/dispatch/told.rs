@@ -1,8 +1,7 @@
-//! What an instance hears of its requests while they go on: how far a service has come, what came of an attempt.
+//! Reports the progress and failed attempts of open requests to their senders.
 //!
-//! Before it: `words`. After it: the instance's shard, where progress is a turn and an attempt a line of history.
-//! Guarantees: the first attempts are all told, later ones ever more rarely, so that a service that is gone for a day
-//! does not fill a history. Leaves to others: answers and final errors, which are replies.
+//! Progress causes a turn, and a failed attempt adds a line to history. Later attempts are reported at growing
+//! intervals, so that a long outage does not fill a history.
 
 use crate::shard::{Outbox, Records, Workers};
 use vm::{Data, Intent};
@@ -17,7 +16,7 @@ use crate::record::{
 };
 use crate::shard::turns::turn::Given;
 
-/// Attempts that are all told; after them one is told each time that their number has doubled.
+/// The number of attempts that are all reported. After that, only powers of two are.
 const ATTEMPTS_TOLD: u32 = 4;
 
 impl Records {
@@ -37,7 +36,7 @@ impl Records {
             .put(&keys::call_error(&call), keys::encode_record(&record));
     }
 
-    /// As [`Records::note_error`], for an attempt that got no reply.
+    /// Like [`Records::note_error`], for an attempt that got no reply.
     pub(super) fn note_silence(&mut self, request: &RequestRecord, reason: &str) {
         let error = ServiceError::new(codes::SERVICE_SILENT, reason, true);
         self.note_error(request, &error);
@@ -45,7 +44,7 @@ impl Records {
 }
 
 impl Outbox {
-    /// Tells the call of a request how far its service has come.
+    /// Sends a service's progress report to the caller.
     pub(super) fn tell_progress(&mut self, asked: &Message, body: Body) -> Result<(), ShardError> {
         match asked.intent.asks() {
             Some(call) => self.tell_sender(asked, body, Intent::Progress(call)),
@@ -53,7 +52,7 @@ impl Outbox {
         }
     }
 
-    /// Tells the sender of a request what came of its last attempt, and when there is another.
+    /// Reports a failed attempt, and the delay before the next one, to the request's sender.
     pub(super) fn tell_attempt(
         &mut self,
         request: &RequestRecord,
@@ -95,7 +94,7 @@ impl Outbox {
 }
 
 impl Workers {
-    /// Gives a call what its service told of its progress, where it still waits.
+    /// Delivers a progress report if the call is still waiting.
     pub(crate) fn take_progress(
         &mut self,
         call: vm::CallId,
@@ -113,7 +112,7 @@ impl Workers {
                 return self.turn(place, instance, &Given::message(message));
             }
             if awaits {
-                // Only the newest note is kept until the instance continues.
+                // Only the newest report is held until the instance continues.
                 let kept = &mut instance.record.retry_replies;
                 let older = kept.iter().position(|kept| kept.intent == message.intent);
                 let records = &mut self.outbox.records;
@@ -133,7 +132,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Adds what came of an attempt to the history of who asked.
+    /// Adds the result of an attempt to the sender's history.
     pub(crate) fn take_report(&mut self, message: Message) -> Result<(), ShardError> {
         let Some((place, mut instance)) = self.take(&message.to)? else {
             return Ok(());

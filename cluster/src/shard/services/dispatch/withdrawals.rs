@@ -36,7 +36,7 @@ impl Workers {
 }
 
 impl Outbox {
-    /// Withdraws everything that a run waits for, because it is over: its calls of services, and its children.
+    /// Withdraws the service calls and child calls of a run that has ended.
     pub(crate) fn withdraw_calls(&mut self, instance: &mut Instance) -> Result<(), ShardError> {
         if instance.record.snapshot.is_some() {
             self.load_run(instance)?;
@@ -74,12 +74,12 @@ impl Outbox {
 }
 
 impl Records {
-    /// Whether the shard marks withdrawn calls, and stores the last error of each open one.
+    /// Returns whether the shard marks withdrawn calls and stores the last error of each open one.
     pub(crate) fn tracks_calls(&self) -> bool {
         vm::semantics::tracks_calls(self.semantics)
     }
 
-    /// The call that a message withdraws from a service, if the shard tracks calls.
+    /// Returns the call that a message withdraws from a service, if the shard tracks calls.
     pub(crate) fn withdrawn_by(&self, message: &Message) -> Option<CallId> {
         match message.intent {
             Intent::Withdraw(call) if message.to.key().is_none() && self.tracks_calls() => {
@@ -104,7 +104,7 @@ impl Records {
         self.store.delete(&keys::call_withdrawn(call));
     }
 
-    /// The calls of services that a run has open, if the shard tracks calls.
+    /// Returns the open service calls of a run, if the shard tracks calls.
     pub(crate) fn service_calls(&self, run: Option<&dyn Run>) -> ServiceCalls {
         let run = run.filter(|_| self.tracks_calls());
         let mut calls = run.map(Run::requests).unwrap_or_default();
@@ -112,7 +112,7 @@ impl Records {
         calls
     }
 
-    /// Those of `calls` that `run` does not have open.
+    /// Returns those of `calls` that `run` does not have open.
     pub(crate) fn dropped_calls(
         &self,
         mut calls: ServiceCalls,
@@ -124,8 +124,9 @@ impl Records {
         calls
     }
 
-    /// The calls that a failed turn leaves without a caller. Such a turn emits no withdrawals, because the run may be
-    /// rolled back. `open` are the calls from before the turn; `survivor` is the state in which the run continues or ends.
+    /// Returns the calls that a failed turn leaves without a caller. Such a turn emits no withdrawals, because the run
+    /// may be rolled back. `open` are the calls from before the turn; `survivor` is the state in which the run
+    /// continues or ends.
     pub(crate) fn abandoned_calls(
         &self,
         mut open: ServiceCalls,

@@ -1,8 +1,6 @@
-//! What services say of requests: answers, work in progress, errors, nothing.
+//! Handles service responses: replies, work in progress, errors and timeouts.
 //!
-//! Before it: `Heard`. After it: the sender's run queue, another attempt after a rest, or a dead letter.
-//! Guarantees: the first answer or final error counts, to whichever attempt; what comes after it changes nothing.
-//! Leaves to others: which errors pass (`crate::dispatch`).
+//! The first reply or permanent error to any attempt ends the request. Later responses change nothing.
 
 use crate::shard::{Outbox, Records, Workers};
 use transport::Address;
@@ -17,7 +15,8 @@ use crate::record::MessageFate;
 use crate::record::{RequestPlace, RequestRecord};
 
 impl Workers {
-    /// Takes what was heard of a request. False where nobody waits for it any more, unless it is the answer that was taken.
+    /// Applies a report on a request. Returns false if the request is no longer open, unless the report repeats the
+    /// accepted reply.
     pub(crate) fn hear_of_request(&mut self, heard: &Heard) -> Result<bool, ShardError> {
         let Some(request) = self.outbox.records.open_request(heard.request)? else {
             return self.outbox.records.has_taken(heard);
@@ -48,10 +47,10 @@ impl Workers {
         Ok(true)
     }
 
-    /// The service works on it: it is not asked again for so long, and the next message of the sender may go.
+    /// Suspends retries for `for_ms` while the service works on a request, and unblocks the sender's next message.
     fn take_request(&mut self, request: RequestRecord, for_ms: u64) -> Result<(), ShardError> {
         let until_ms = self.outbox.records.now_ms.saturating_add(for_ms);
-        // Work that names its own time has it, unless the call named one.
+        // Accepted work extends the request's expiry, unless the call has its own timeout.
         let expires_ms = match has_own_time(&request.message) {
             true => request.expires_ms,
             false => until_ms.saturating_add(self.outbox.records.limits.service_time_to_live_ms),
@@ -70,7 +69,7 @@ impl Workers {
         self.ask_more(&message.to.without_key())
     }
 
-    /// The service said an error: it is asked again after a rest, or that was all.
+    /// Retries a failed request after a backoff, or ends it.
     fn fail_request(
         &mut self,
         mut request: RequestRecord,
@@ -115,8 +114,8 @@ impl Workers {
         }
     }
 
-    /// An attempt brought no word. The next one begins as soon as those had their turn that wait for room: what a
-    /// service never answers must not hold up the others. A call that counts its attempts asks again by itself.
+    /// Requeues a request that got no response behind the waiting ones, so that it cannot block them. A call with an
+    /// attempt limit retries on its own instead.
     fn after_silence(
         &mut self,
         mut request: RequestRecord,
@@ -140,7 +139,7 @@ impl Workers {
         self.ask_more(&service)
     }
 
-    /// The call asks again, because its patience with this attempt is over.
+    /// Resends a request because the caller's timeout for this attempt expired.
     pub(super) fn request_sooner(&mut self, mut request: RequestRecord) -> Result<(), ShardError> {
         let most = attempts_of(&request.message).unwrap_or(u32::MAX);
         if request.place != RequestPlace::Ready || request.attempts + 1 >= most {
@@ -157,7 +156,7 @@ impl Workers {
         self.ask_again(&request)
     }
 
-    /// Makes a request again that the leader makes now.
+    /// Resends a request if it is in flight.
     pub(super) fn ask_again(&mut self, request: &RequestRecord) -> Result<(), ShardError> {
         let service = request.message.to.without_key();
         let dispatcher = self.dispatcher(&service);
@@ -168,7 +167,7 @@ impl Workers {
         Ok(())
     }
 
-    /// The time of a request is over.
+    /// Abandons a request that has expired.
     pub(super) fn give_up_request(
         &mut self,
         request: &RequestRecord,
@@ -185,7 +184,7 @@ impl Workers {
             .push(Action::Forget(request.message.stamp.id));
         self.remove_request(request)?;
         if has_own_time(&request.message) {
-            // Its worker notices the end of that time itself.
+            // The worker handles the call's timeout itself.
             self.outbox
                 .records
                 .note_message(&request.message, MessageFate::Late);
@@ -197,7 +196,7 @@ impl Workers {
 }
 
 impl Records {
-    /// The rest before the next attempt.
+    /// Returns the backoff before the next attempt.
     fn rest_of_request(&self, request: &RequestRecord) -> u64 {
         if let Intent::Request(_, terms) = request.message.intent
             && let Some(backoff) = terms.backoff
@@ -213,7 +212,7 @@ impl Records {
 }
 
 impl Outbox {
-    /// Tells the sender what its service answered. To who calls, an answer without a body is `null`.
+    /// Forwards a service's reply to the sender. For a call, an empty reply becomes `null`.
     fn answer_request(&mut self, asked: &Message, body: Option<Body>) -> Result<(), ShardError> {
         let is_call = asked.intent.asks().is_some();
         let body = body.or_else(|| is_call.then(|| Body::from_data(Data::Null)));
@@ -225,7 +224,7 @@ impl Outbox {
         self.reply_of_service(asked, to, body)
     }
 
-    /// A request has failed for good: a call is told, anything else is a dead letter.
+    /// Reports a permanent failure to the caller, or turns a one-way message into a dead letter.
     pub(super) fn refuse_request(
         &mut self,
         asked: &Message,
@@ -233,7 +232,7 @@ impl Outbox {
     ) -> Result<(), ShardError> {
         match (asked.intent.asks(), asked.from.clone()) {
             (Some(_), Some(to)) => {
-                // Before version 3 a worker did not hear when its service wants to be asked again.
+                // Before version 3 the worker did not receive the service's retry delay.
                 let hears = vm::semantics::exposes_retry_hints(self.records.semantics);
                 let error = ServiceError {
                     retry_after_ms: error.retry_after_ms.filter(|_| hears),
@@ -269,7 +268,7 @@ impl Outbox {
     }
 }
 
-/// What a service said, in a few words.
+/// Formats a service error for history.
 fn said(error: &ServiceError) -> String {
     match error.status {
         Some(status) if !error.message.contains(&status.to_string()) => {
@@ -279,7 +278,7 @@ fn said(error: &ServiceError) -> String {
     }
 }
 
-/// Whether a call says how long it waits.
+/// Returns whether a call has its own timeout.
 fn has_own_time(message: &Message) -> bool {
     matches!(message.intent, Intent::Request(_, terms) if terms.until_ms.is_some())
 }

@@ -17,7 +17,7 @@ const RANGES_MAX: usize = 20;
 const COUNTED_MAX: usize = 10_000;
 
 impl Records {
-    /// Notes that the times of a schedule in a range, which begins at one of them, start no run.
+    /// Records that the scheduled times in a range start no run. The range must start at such a time.
     pub(super) fn note_missed(
         &mut self,
         name: &Address,
@@ -72,7 +72,7 @@ impl Records {
         Ok(())
     }
 
-    /// Forgets the missed times that lie within a range as a whole: they were backfilled, or their worker is gone.
+    /// Removes the missed times that lie entirely within a range, because they were backfilled or their worker is gone.
     pub(in crate::shard) fn forget_missed(
         &mut self,
         name: &Address,
@@ -87,7 +87,7 @@ impl Records {
         Ok(())
     }
 
-    /// Whether every time of a schedule starts a run or is recorded as missed.
+    /// Returns whether every scheduled time either starts a run or is recorded as missed.
     pub(super) fn accounts_for_missed_times(&self) -> bool {
         vm::semantics::records_missed_times(self.semantics)
     }

@@ -1,4 +1,4 @@
-//! The status of open calls, and what an operator can do about them.
+//! Tests of the status of open calls, and of operator actions on them.
 
 use super::*;
 use crate::entries::command::{CallRequest, PauseRequest};

@@ -1,4 +1,4 @@
-//! No request is handed to the leader after its call has ended, and a slow host delays no other.
+//! Tests that no request is sent after its call has ended, and that a slow host delays no other.
 
 use super::*;
 use crate::entries::command::RestartRequest;
@@ -30,12 +30,12 @@ fn is_asking(bench: &Bench) -> bool {
     owed.iter().any(|action| matches!(action, Action::Ask(_)))
 }
 
-/// Runs the queue, with a restart after each entry. No request is made, and none is left.
+/// Drains the run queue, restarting after each entry, and checks that no request is sent or remains.
 fn assert_all_withdrawn(bench: &mut Bench, case: &str) {
     assert_eq!(asked(bench), [], "{case}");
     while bench.last.actions.contains(&Action::Continue) {
         bench.reopen(Arc::new(ScriptEngine));
-        assert!(!is_asking(bench), "a new leader asks: {case}");
+        assert!(!is_asking(bench), "a new leader sends a request: {case}");
         bench.one(Command::Continue);
         assert_eq!(asked(bench), [], "{case}");
     }

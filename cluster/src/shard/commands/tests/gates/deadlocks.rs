@@ -1,4 +1,4 @@
-//! The search for deadlocks, over the state of two shards.
+//! Tests of deadlock detection across two shards.
 
 use super::*;
 use crate::deadlock::{Search, Step, read};
@@ -36,7 +36,7 @@ fn after(messages: &[(&str, &str)]) -> Pair {
     pair
 }
 
-/// The description of the deadlock of an instance, and the number of reads that it took.
+/// Returns the description of an instance's deadlock, and the number of reads that the search took.
 fn search(pair: &Pair, instance: &str) -> (Option<String>, usize) {
     let (mut search, mut reads) = (Search::new(address(instance)), 0);
     loop {

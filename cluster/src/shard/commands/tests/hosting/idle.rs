@@ -1,4 +1,4 @@
-//! The option `idle` with real scripts: what postpones the end, and what turns it into a cancellation.
+//! Tests of the work that postpones an `idle` timeout, or turns it into a cancellation.
 
 use super::super::calls::last;
 use super::super::next_runs::{emitted, replays};
@@ -7,7 +7,7 @@ use super::*;
 
 const RUN: &str = "Job/a";
 
-/// `Job/a` has received one message and runs `commands`, with an idle time of three seconds.
+/// Returns a shard in which `Job/a` has received one message and runs `commands`, with an idle time of three seconds.
 fn started(version: u32, commands: &str, options: &str) -> Bench {
     let script = format!(
         "const Child = act(() => delay('8s'));

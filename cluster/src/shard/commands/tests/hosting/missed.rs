@@ -1,10 +1,10 @@
-//! Times of a schedule that are in the past: how they are reported, and in which order they are made up for.
+//! Tests of how missed schedule times are reported, and of the order in which they are caught up.
 
 use super::super::next_runs::emitted;
 use super::*;
 use crate::record::{MissReason, MissedTimes};
 
-/// The first and last hour of each range of missed times, with their count and reason.
+/// Returns the first and last hour, count and reason of each range of missed times.
 fn missed(bench: &Bench) -> Vec<(u64, u64, u64, MissReason)> {
     let missed = MissedTimes::of(bench.shard.store(), &address("Report")).unwrap();
     let hours = missed.iter().map(|times| {
@@ -84,7 +84,7 @@ export const Report = act((self, { outbox }) => sequence([send(outbox, 1), waitF
             .for_each(|bench| bench.now_ms = 12 * HOUR_MS);
         let home = &mut pair.0[shard("Report")];
         if is_backfill {
-            // A time that has a run already must not hold up the others.
+            // A time that already has a run must not block the others.
             receipt(steer(home, ScheduleOrder::Run(vec![HOUR_MS])));
             let times = (1..=12).map(|hour| hour * HOUR_MS).collect();
             receipt(steer(home, ScheduleOrder::Run(times)));

@@ -1,4 +1,4 @@
-//! What is left of a run in the store when its `retention` is over, and what a failed run keeps until then.
+//! Tests of the data that `retention` removes, and of stored failure values.
 
 use super::super::next_runs::{emitted, replays};
 use super::super::scripts::{bench as old_bench, say};
@@ -22,7 +22,7 @@ fn bench(version: u32) -> Bench {
     bench
 }
 
-/// The families of the records that contain a text.
+/// Returns the key families of the records that contain a string.
 fn found(bench: &Bench, text: &str) -> String {
     let all = bench.shard.store().scan(&[1], None, 100_000).unwrap();
     let has = |bytes: &[u8]| {
