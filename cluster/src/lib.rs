@@ -26,6 +26,7 @@ pub mod replay;
 pub mod shard;
 pub mod store;
 pub mod system;
+mod wording;
 
 pub use address::shard_of;
 pub use builtin::BuiltIn;

@@ -20,7 +20,7 @@ use transport::{Address, HybridTime, Incarnation, MessageId, Namespace, ShardId}
 
 pub use crate::record::ShardIdentity;
 pub use cuts::LackError;
-pub(crate) use runs::starts::StartedBy;
+pub(crate) use runs::new_records::StartedBy;
 pub(crate) use state::lives::Lives;
 pub use state::lives::meeting;
 pub(crate) use state::queue::Job;
@@ -40,6 +40,7 @@ use crate::message::Message;
 use crate::query;
 use crate::record::{ControlRecord, LaneRecord, Meta, QuotaRecord};
 use crate::store::{Pair, StateRead, StateStore, StoreError, successor};
+use crate::wording::{self, Wording};
 use state::table::Table;
 
 /// An error that prevents a shard from opening or continuing. It stops the group on this node.
@@ -252,6 +253,11 @@ impl Records {
     /// Returns whether this shard owns the address.
     pub(crate) fn is_home_of(&self, address: &Address) -> bool {
         self.shard_of(address) == self.identity.shard
+    }
+
+    /// Returns the texts of stored messages for the active semantics version.
+    pub(crate) fn wording(&self) -> &'static dyn Wording {
+        wording::of(self.semantics)
     }
 
     /// Advances and returns the hybrid time.

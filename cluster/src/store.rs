@@ -11,6 +11,7 @@ mod keys;
 mod layer;
 pub mod memory;
 pub mod merge;
+mod range;
 mod unit;
 
 use std::sync::Arc;

@@ -13,13 +13,11 @@ mod state;
 #[cfg(test)]
 mod tests;
 
-pub use command::{
-    ActivateNames, Initialise, SystemCommand, SystemEntry, SystemOutcome, SystemSettings,
-};
+pub use command::{ActivateNames, Initialise, SystemCommand, SystemEntry, SystemOutcome};
 pub use restored::Restored;
 pub use state::{
     ActiveName, Member, MemberState, ProgramInfo, Semantics, ShardAssignment, SystemError,
-    SystemState,
+    SystemSettings, SystemState,
 };
 
 use crate::entries::outcome::{Refusal, StateHash};

@@ -13,6 +13,7 @@ use crate::codes;
 use crate::limits::{BODY_BYTES_MAX, FAILURE_TEXT_BYTES_MAX};
 use crate::message::Body;
 use crate::record::{Failure, InstanceStatus};
+use crate::wording::Wording;
 
 /// The maximum JSON size of a stored failure value. It fits into a history step beside the input and the error message.
 const VALUE_BYTES_MAX: usize = FAILURE_TEXT_BYTES_MAX / 2;
@@ -82,13 +83,13 @@ fn error_with(mut properties: PropertyTable<Data>, value: Option<Data>) -> Body 
 }
 
 /// Builds the error for a call that its worker will never answer. It is retryable, because the worker may be fixed.
-pub(crate) fn no_reply(by: &Address, why: &Thrown) -> Body {
+pub(crate) fn no_reply(by: &Address, why: &Thrown, wording: &dyn Wording) -> Body {
     let Failure { code, message, .. } = &why.failure;
     let mut properties: PropertyTable<Data> = PropertyTable::default();
     properties.insert("code".into(), Data::text(vm::NO_REPLY));
     properties.insert(
         "message".into(),
-        Data::text(format!("{by} gives no reply: [{code}] {message}")),
+        Data::text(wording.no_reply(by, code, message)),
     );
     properties.insert("passing".into(), Data::Boolean(true));
     error_with(properties, why.value.clone())

@@ -129,13 +129,10 @@ impl Shard {
 impl Outbox {
     /// Rejects a gateway request while the run queue is too long.
     pub(crate) fn busy(&self) -> Option<Refusal> {
-        (self.queue.len() > self.records.limits.queue_soft).then(|| Refusal {
+        let (jobs, records) = (self.queue.len(), &self.records);
+        (jobs > records.limits.queue_soft).then(|| Refusal {
             code: codes::BUSY.to_owned(),
-            message: format!(
-                "{} deliveries wait in shard {} (limit `queue_soft`); try again later",
-                self.queue.len(),
-                self.records.identity.shard
-            ),
+            message: records.wording().queue_busy(jobs, records.identity.shard),
             retry_after_ms: Some(1000),
         })
     }
@@ -158,9 +155,7 @@ impl Workers {
         Ok(
             (waiting >= self.outbox.records.limits.mailbox_soft).then(|| Refusal {
                 code: codes::BUSY.to_owned(),
-                message: format!(
-                    "{waiting} messages wait for {address} (limit `mailbox_soft`); try again later"
-                ),
+                message: self.outbox.records.wording().mailbox_busy(waiting, address),
                 retry_after_ms: Some(1000),
             }),
         )

@@ -9,7 +9,7 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 
-use super::merge::Range;
+use super::range::Range;
 
 /// The number of 64-bit words that hold the start of a key.
 const WORDS: usize = 4;

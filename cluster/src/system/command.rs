@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use transport::codec;
 use transport::{ClusterId, DecodeError, EncodeError, Incarnation, Namespace, NodeId, ShardId};
 
-use super::state::{Member, MemberState};
+use super::state::{Member, MemberState, SystemSettings};
 use crate::entries::entry::EntryStamp;
 use crate::entries::outcome::Refusal;
 use crate::limits::ENTRY_BYTES_MAX;
@@ -39,27 +39,6 @@ impl SystemEntry {
     /// Fails if the bytes are not an entry.
     pub fn decode(bytes: &[u8]) -> Result<SystemEntry, DecodeError> {
         codec::decode(bytes, ENTRY_BYTES_MAX)
-    }
-}
-
-/// Settings of the cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SystemSettings {
-    /// The target number of replicas per shard, given enough nodes.
-    pub replicas: u32,
-    /// How long a node may be unreachable before its replicas are replaced, in milliseconds.
-    pub replace_after_ms: u64,
-    /// How far shard time may be ahead of the median of the peers, in milliseconds.
-    pub clock_ahead_max_ms: u64,
-}
-
-impl Default for SystemSettings {
-    fn default() -> Self {
-        SystemSettings {
-            replicas: 3,
-            replace_after_ms: 10 * 60 * 1000,
-            clock_ahead_max_ms: 500,
-        }
     }
 }
 

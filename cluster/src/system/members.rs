@@ -4,10 +4,12 @@
 
 use transport::{Incarnation, NodeId};
 
-use super::command::{Initialise, SystemSettings};
+use super::command::Initialise;
 use super::replicas;
 use super::shards;
-use super::state::{Member, MemberState, ShardAssignment, SystemState};
+use super::state::{
+    Member, MemberState, ShardAssignment, SystemSettings, SystemState, require_cluster,
+};
 use crate::codes;
 use crate::entries::outcome::Refusal;
 use crate::keys;
@@ -162,16 +164,6 @@ fn check_settings(settings: &SystemSettings) -> Result<(), Refusal> {
         ));
     }
     Ok(())
-}
-
-pub(super) fn require_cluster(state: &SystemState) -> Result<(), Refusal> {
-    match state.cluster {
-        Some(_) => Ok(()),
-        None => Err(Refusal::new(
-            "E-cluster-missing",
-            "the cluster is not initialised yet",
-        )),
-    }
 }
 
 fn known(state: &SystemState, node: NodeId) -> Result<&Member, Refusal> {

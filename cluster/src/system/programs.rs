@@ -4,8 +4,7 @@
 use bytes::Bytes;
 
 use super::command::ActivateNames;
-use super::members::require_cluster;
-use super::state::{ActiveName, ProgramInfo, SystemError, SystemState};
+use super::state::{ActiveName, ProgramInfo, SystemError, SystemState, require_cluster};
 use crate::codes;
 use crate::entries::outcome::Refusal;
 use crate::keys;

@@ -2,9 +2,8 @@
 
 use transport::{Incarnation, NodeId, ShardId};
 
-use super::members::require_cluster;
 use super::replicas;
-use super::state::{ShardAssignment, SystemState};
+use super::state::{ShardAssignment, SystemState, require_cluster};
 use crate::codes;
 use crate::entries::outcome::Refusal;
 use crate::keys;

@@ -7,8 +7,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use transport::{ClusterId, Incarnation, Namespace, NodeId, ShardId};
 
-use super::command::SystemSettings;
-use crate::entries::outcome::StateHash;
+use crate::entries::outcome::{Refusal, StateHash};
 use crate::keys;
 use crate::message::ProgramId;
 use crate::placement::{Move, Place, Reason};
@@ -30,6 +29,27 @@ pub enum SystemError {
         /// The decoder's error.
         reason: String,
     },
+}
+
+/// Settings of the cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SystemSettings {
+    /// The target number of replicas per shard, given enough nodes.
+    pub replicas: u32,
+    /// How long a node may be unreachable before its replicas are replaced, in milliseconds.
+    pub replace_after_ms: u64,
+    /// How far shard time may be ahead of the median of the peers, in milliseconds.
+    pub clock_ahead_max_ms: u64,
+}
+
+impl Default for SystemSettings {
+    fn default() -> Self {
+        SystemSettings {
+            replicas: 3,
+            replace_after_ms: 10 * 60 * 1000,
+            clock_ahead_max_ms: 500,
+        }
+    }
 }
 
 /// Whether a member accepts replicas and leadership.
@@ -211,6 +231,16 @@ impl SystemState {
             hasher.update(&keys::encode_record(&self.replicas));
         }
         StateHash(*hasher.finalize().as_bytes())
+    }
+}
+
+pub(super) fn require_cluster(state: &SystemState) -> Result<(), Refusal> {
+    match state.cluster {
+        Some(_) => Ok(()),
+        None => Err(Refusal::new(
+            "E-cluster-missing",
+            "the cluster is not initialised yet",
+        )),
     }
 }
 

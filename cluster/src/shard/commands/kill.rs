@@ -14,10 +14,11 @@ use crate::shard::{Shard, ShardError, Workers};
 pub(crate) fn apply(shard: &mut Shard, request: &KillRequest) -> Result<Outcome, ShardError> {
     shard.request(&request.door, &request.target, |workers| {
         let Some(target) = workers.outbox.instance_meant(&request.target)? else {
-            let message = format!(
-                "{} is no instance: name one, as in {}/KEY",
-                request.target, request.target
-            );
+            let message = workers
+                .outbox
+                .records
+                .wording()
+                .key_required(&request.target);
             return Ok(Some(Refusal::new(codes::UNKNOWN_INSTANCE, message)));
         };
         workers.outbox.records.watch_at(&target);
@@ -45,8 +46,7 @@ pub(crate) fn cancel(shard: &mut Shard, request: &KillRequest) -> Result<Outcome
             return Ok(Some(refusal));
         }
         if workers.computes(target)? {
-            let message =
-                format!("{target} is computed from what it reads: it ends without readers");
+            let message = workers.outbox.records.wording().cancel_reactive(target);
             return Ok(Some(Refusal::new(codes::REACTIVE, message)));
         }
         workers.cancel(target, (request.door.stamp.clone(), None))?;
@@ -60,10 +60,13 @@ pub(super) fn refusal(
     workers: &mut Workers,
     target: &Address,
 ) -> Result<Option<Refusal>, ShardError> {
-    let refusal = |code: &str, what: &str| Some(Refusal::new(code, format!("{target} {what}")));
-    Ok(match workers.is_running(target)? {
-        None => refusal(codes::UNKNOWN_INSTANCE, "is no instance"),
-        Some(false) => refusal(codes::ENDED, "has ended already"),
-        Some(true) => None,
-    })
+    let (code, message) = match workers.is_running(target)? {
+        None => (
+            codes::UNKNOWN_INSTANCE,
+            workers.outbox.records.wording().no_instance(target),
+        ),
+        Some(false) => (codes::ENDED, format!("{target} has ended already")),
+        Some(true) => return Ok(None),
+    };
+    Ok(Some(Refusal::new(code, message)))
 }

@@ -10,16 +10,14 @@ pub(crate) fn apply(shard: &mut Shard, request: &PauseRequest) -> Result<Outcome
     let target = &request.target;
     shard.request(&request.door, target, |workers| {
         if target.key().is_none() {
-            let message = format!("{target} is no instance: name one, as in {target}/KEY");
+            let message = workers.outbox.records.wording().key_required(target);
             return Ok(Some(Refusal::new(codes::UNKNOWN_INSTANCE, message)));
         }
         if let Some(refusal) = kill::refusal(workers, target)? {
             return Ok(Some(refusal));
         }
         if workers.computes(target)? {
-            let message = format!(
-                "{target} is computed from what it reads, and takes no messages that could wait"
-            );
+            let message = workers.outbox.records.wording().pause_reactive(target);
             return Ok(Some(Refusal::new(codes::REACTIVE, message)));
         }
         if let Some(refusal) = workers

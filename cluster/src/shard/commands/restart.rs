@@ -7,29 +7,25 @@ use crate::entries::command::RestartRequest;
 use crate::entries::outcome::{Outcome, Refusal};
 use crate::record::InstanceStatus;
 use crate::shard::{Shard, ShardError};
+use crate::wording::legacy;
 
 pub(crate) fn apply(shard: &mut Shard, request: &RestartRequest) -> Result<Outcome, ShardError> {
     let target = &request.target;
     shard.request(&request.door, target, |workers| {
-        let refuse = |code: &str, what: &str| {
-            let refusal = Refusal::new(code, format!("{target} {what}"));
-            Ok(Some(refusal))
-        };
+        let reject = |code: &str, message: String| Ok(Some(Refusal::new(code, message)));
+        let wording = workers.outbox.records.wording();
         if !workers.outbox.records.leaves_to_next() {
-            let what = "cannot be restarted yet: its shard follows version 2 in a moment";
-            return refuse(codes::SEMANTICS, what);
+            return reject(codes::SEMANTICS, legacy::restart_unsupported(target));
         }
         match workers.status_of(target)? {
-            None => return refuse(codes::UNKNOWN_INSTANCE, "is no instance"),
+            None => return reject(codes::UNKNOWN_INSTANCE, wording.no_instance(target)),
             Some(InstanceStatus::Completed) => {
-                let what = "has completed: `troupe start`, or a message, begins its next run";
-                return refuse(codes::ENDED, what);
+                return reject(codes::ENDED, wording.restart_completed(target));
             }
             Some(_) => {}
         }
         if workers.computes(target)? {
-            let what = "is computed from what it reads: a deploy or a new reader begins it again";
-            return refuse(codes::REACTIVE, what);
+            return reject(codes::REACTIVE, wording.restart_reactive(target));
         }
         match workers.restart(target, request.door.stamp.clone())? {
             Ok(()) => workers.run_queue().map(|()| None),

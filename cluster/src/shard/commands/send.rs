@@ -101,10 +101,11 @@ fn made_key_unknown(workers: &mut Workers, to: &Address) -> Result<Option<Refusa
     if !is_made || workers.is_running(to)?.is_some() {
         return Ok(None);
     }
-    Ok(Some(Refusal::new(
-        codes::UNKNOWN_INSTANCE,
-        format!(
-            "there is no {to}; keys that begin with {MADE_KEY_PREFIX:?} are made by the runtime"
-        ),
-    )))
+    let reserved = workers
+        .outbox
+        .records
+        .wording()
+        .reserved_key(MADE_KEY_PREFIX);
+    let message = format!("there is no {to}; {reserved}");
+    Ok(Some(Refusal::new(codes::UNKNOWN_INSTANCE, message)))
 }

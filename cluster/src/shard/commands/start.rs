@@ -25,7 +25,7 @@ pub(crate) fn apply(shard: &mut Shard, request: &StartRequest) -> Result<Outcome
         if let Some(bytes) = largest.max().filter(|bytes| *bytes > BODY_BYTES_MAX) {
             return Ok(Some(Refusal::new(
                 codes::TOO_LARGE,
-                format!("it has {bytes} bytes, at most {BODY_BYTES_MAX} can travel"),
+                outbox.records.wording().start_too_large(bytes),
             )));
         }
         match prepare(workers, request)? {
@@ -67,7 +67,11 @@ fn prepare(
         Some(key) if key.starts_with(MADE_KEY_PREFIX) => {
             return Ok(Err(Refusal::new(
                 codes::RESERVED_KEY,
-                format!("keys that begin with {MADE_KEY_PREFIX:?} are made by the runtime"),
+                workers
+                    .outbox
+                    .records
+                    .wording()
+                    .reserved_key(MADE_KEY_PREFIX),
             )));
         }
         Some(key) => key.to_owned(),
@@ -82,7 +86,7 @@ fn prepare(
     if here && workers.is_running(&instance)? == Some(true) {
         return Ok(Err(Refusal::new(
             codes::RUNNING,
-            format!("{instance} runs already; kill it first, or choose another key"),
+            workers.outbox.records.wording().already_running(&instance),
         )));
     }
     Ok(Ok((instance, program)))

@@ -33,8 +33,8 @@ impl Workers {
             return self.outbox.send_to(home, &Parcel::Message(message));
         }
         let Some((place, mut instance)) = self.take(owner)? else {
-            let what = format!("there is no instance {owner} whose output it is for");
-            let cause = Failure::new(codes::UNKNOWN_INSTANCE, what);
+            let reason = self.outbox.records.wording().no_output_owner(owner);
+            let cause = Failure::new(codes::UNKNOWN_INSTANCE, reason);
             return self.outbox.records.dead_letter(message, cause, None);
         };
         let emitted = self

@@ -244,11 +244,13 @@ impl Workers {
     ) -> Result<(), ShardError> {
         let (source, part) = (reader.source.clone(), reader.part.clone());
         let (to, watch) = (reader.reader.clone(), reader.watch);
-        if self.sources.count(&source) >= self.outbox.records.limits.source_readers {
-            let what = format!(
-                "{} readers read {source} already (limit `source_readers`)",
-                self.outbox.records.limits.source_readers
-            );
+        let readers_max = self.outbox.records.limits.source_readers;
+        if self.sources.count(&source) >= readers_max {
+            let what = self
+                .outbox
+                .records
+                .wording()
+                .too_many_readers(readers_max, &source);
             let body = error_body(codes::SOURCE_FULL, &what);
             let said = Said { body, version: 0 };
             return self.outbox.tell(&source, (&to, watch), &said, cause, hops);
@@ -410,7 +412,7 @@ impl Records {
             _ => run.told(part, &self.limits.turn).unwrap_or_default(),
         };
         let body = match body.bytes().len() > BODY_BYTES_MAX {
-            true => error_body(codes::TOO_LARGE, "the value is too large to be told"),
+            true => error_body(codes::TOO_LARGE, self.wording().value_too_large()),
             false => body,
         };
         Said {

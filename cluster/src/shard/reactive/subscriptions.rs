@@ -14,7 +14,7 @@ use crate::record::{
     Failure, InstanceRecord, InstanceStatus, MessageFate, ReaderRecord, SourceRecord,
 };
 use crate::shard::reactive::sources::{Said, error_body};
-use crate::shard::runs::starts::StartedBy;
+use crate::shard::runs::new_records::StartedBy;
 use crate::shard::state::hot::{Instance, Place};
 use crate::shard::state::queue::Job;
 use crate::shard::state::timers::TimerKind;
@@ -176,11 +176,11 @@ impl Workers {
             .programs
             .serving(&*self.outbox.records.store, &message.to)?;
         if serving.is_some_and(|(_, _, facts)| facts.keyed) {
-            let what = format!(
-                "{} has an instance for each key: say which, `worker(\"{}\", key)`",
-                message.to,
-                message.to.name()
-            );
+            let what = self
+                .outbox
+                .records
+                .wording()
+                .source_key_required(&message.to);
             let body = error_body(codes::UNKNOWN_INSTANCE, &what);
             return self.outbox.refuse_reader(&message, body);
         }
@@ -196,9 +196,9 @@ impl Workers {
     fn subscribe(&mut self, watch: CallId, message: Message) -> Result<(), ShardError> {
         let request = message.body.data().unwrap_or_default();
         let (Some(part), Some(reader)) = (Part::requested(&request), message.from.clone()) else {
-            return self
-                .outbox
-                .refuse_reader(&message, error_body(codes::MALFORMED, "no such request"));
+            let what = self.outbox.records.wording().invalid_subscription();
+            let body = error_body(codes::MALFORMED, what);
+            return self.outbox.refuse_reader(&message, body);
         };
         self.outbox
             .records

@@ -11,8 +11,7 @@ use vm::Data;
 use crate::engine::{Program, Thrown};
 use crate::message::ProgramId;
 use crate::record::{InstanceStatus, TurnInput};
-use crate::shard::runs::new_records::spawn_again;
-use crate::shard::runs::starts::StartedBy;
+use crate::shard::runs::new_records::{StartedBy, spawn_again};
 use crate::shard::state::hot::{Instance, Place};
 use crate::shard::state::timers::TimerKind;
 use crate::shard::turns::turn::Given;
@@ -211,8 +210,8 @@ impl Workers {
         program: ProgramId,
     ) -> Result<(), ShardError> {
         let failures = instance.record.failures;
-        self.outbox
-            .refuse_held(&mut instance, "its run began anew")?;
+        let reason = self.outbox.records.wording().restarted_from_start();
+        self.outbox.refuse_held(&mut instance, reason)?;
         self.outbox.note_replaced(&mut instance)?;
         self.cancel_timers(&mut instance);
         self.outbox.leave_sources(&mut instance)?;

@@ -10,7 +10,7 @@ use crate::engine::WorkerFacts;
 use crate::keys;
 use crate::message::{Body, Message, ProgramId, Spawn};
 use crate::record::{Failure, InstanceRecord, InstanceStatus, TurnInput, TurnOutcome};
-use crate::shard::runs::starts::StartedBy;
+use crate::shard::runs::new_records::StartedBy;
 use crate::shard::state::hot::{Instance, Place};
 use crate::shard::turns::deliver::is_made;
 use crate::shard::turns::turn::Given;
@@ -96,7 +96,7 @@ impl Workers {
         match message.intent {
             Intent::Existing => {
                 let records = &mut self.outbox.records;
-                return records.refuse_new_run(message, last.status.as_str());
+                return records.refuse_new_run(message, Some(last.status));
             }
             // The message already started a run that did not accept it, and would do so forever.
             Intent::Began(_) => {
@@ -172,7 +172,7 @@ impl Workers {
     /// Delivers a message to an instance that does not exist.
     pub(in crate::shard) fn deliver_first(&mut self, message: Message) -> Result<(), ShardError> {
         if message.intent == Intent::Existing {
-            return self.outbox.records.refuse_new_run(message, "not there");
+            return self.outbox.records.refuse_new_run(message, None);
         }
         let known = message
             .program
@@ -237,12 +237,14 @@ impl Workers {
                 }
             }
             Some((place, instance)) => {
-                let status = instance.record.status.as_str();
+                let status = instance.record.status;
                 self.hot.put(place, instance);
-                let cause = Failure::new(
-                    codes::ENDED,
-                    format!("{} {status} before it took a message", message.to),
-                );
+                let what = self
+                    .outbox
+                    .records
+                    .wording()
+                    .ended_at_start(&message.to, status);
+                let cause = Failure::new(codes::ENDED, what);
                 self.outbox.records.dead_letter(message, cause, None)
             }
             None => Ok(()),
@@ -288,11 +290,12 @@ impl Records {
     }
 
     /// Rejects or dead-letters a message that requires a running instance.
-    fn refuse_new_run(&mut self, message: Message, status: &str) -> Result<(), ShardError> {
-        let what = format!(
-            "{} is {status}, and the message is to start no run",
-            message.to
-        );
+    fn refuse_new_run(
+        &mut self,
+        message: Message,
+        status: Option<InstanceStatus>,
+    ) -> Result<(), ShardError> {
+        let what = self.wording().not_running(&message.to, status);
         self.refuse_or_dead_letter(message, Failure::new(codes::ENDED, what))
     }
 

@@ -1,11 +1,48 @@
 //! Builds the records of a new run. An instance keeps its slot, history, mailbox and output across runs.
 
+use bytes::Bytes;
 use transport::{RunId, Stamp};
+use vm::CallId;
 
+use crate::codes;
+use crate::engine::{Program, WorkerFacts};
 use crate::message::{ProgramId, Spawn};
-use crate::record::{InstanceRecord, InstanceStatus, Mailbox, Span, TurnInput};
+use crate::record::{Failure, InstanceRecord, InstanceStatus, KeptState, Mailbox, Span, TurnInput};
 use crate::shard::Records;
-use crate::shard::runs::next_run::Left;
+
+/// The cause of a new run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum StartedBy {
+    /// A message or the end of a backoff. The spawn carries that input's stamp.
+    Message,
+    /// A start with its own stamp.
+    Start,
+    /// Like `Start`, but the run inherits the state of the previous one.
+    Restart,
+    /// Like `Start`, by a parent whose call waits for the result.
+    Call(CallId),
+}
+
+/// The state that a run passes to the next one.
+pub(in crate::shard) struct Left {
+    /// The states that were open at its last wait.
+    pub states: Vec<KeptState>,
+    /// Its snapshot, which is restored if the next run fails at its start.
+    pub snapshot: Bytes,
+    pub program: ProgramId,
+}
+
+/// Returns the properties of a worker, or a failure if the program has none of that name.
+pub(super) fn facts_in(
+    program: &dyn Program,
+    id: ProgramId,
+    worker: &str,
+) -> Result<WorkerFacts, Failure> {
+    program.worker(worker).ok_or_else(|| {
+        let reason = format!("the program {id} has no worker {worker}");
+        Failure::new(codes::UNKNOWN_WORKER, reason)
+    })
+}
 
 /// Builds the spawn for an instance's next run from its last one.
 pub(in crate::shard) fn spawn_again(

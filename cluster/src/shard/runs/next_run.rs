@@ -2,28 +2,17 @@
 //!
 //! A failure never loses that state: if the new run fails at its start, the previous run's state is retained.
 
-use bytes::Bytes;
 use transport::{Address, Stamp};
 
 use crate::codes;
 use crate::engine::WorkerFacts;
 use crate::message::{ProgramId, Spawn};
-use crate::record::{Failure, InstanceRecord, InstanceStatus, KeptState};
-use crate::shard::runs::new_records::spawn_again;
-use crate::shard::runs::starts::{StartedBy, facts_in};
+use crate::record::{Failure, InstanceRecord, InstanceStatus};
+use crate::shard::runs::new_records::{Left, StartedBy, facts_in, spawn_again};
 use crate::shard::state::hot::Instance;
 use crate::shard::turns::deliver::is_made;
 use crate::shard::turns::turn::corrupt;
 use crate::shard::{Outbox, Records, ShardError, Workers};
-
-/// What a run left.
-pub(in crate::shard) struct Left {
-    /// The states that were open at its last wait.
-    pub states: Vec<KeptState>,
-    /// The same, as its program wrote it.
-    snapshot: Bytes,
-    program: ProgramId,
-}
 
 impl Records {
     /// Returns whether state and queued messages carry over to the next run, as they do since semantics version 2.

@@ -3,32 +3,17 @@
 use std::sync::Arc;
 
 use transport::{Address, HopKind, MessageId, RunId, Stamp};
-use vm::CallId;
 
 use crate::codes;
-use crate::engine::{Program, WorkerFacts};
+use crate::engine::Program;
 use crate::entries::action::Action;
 use crate::message::{Body, Parcel, ProgramId, Spawn};
 use crate::record::{Failure, InstanceStatus, LabelsRecord, MessageFate};
-use crate::shard::runs::new_records::first_input;
-use crate::shard::runs::next_run::Left;
+use crate::shard::runs::new_records::{Left, StartedBy, facts_in, first_input};
 use crate::shard::state::hot::{Instance, Place};
 use crate::shard::state::queue::Job;
 use crate::shard::turns::turn::Given;
 use crate::shard::{Outbox, Records, ShardError, Workers};
-
-/// The cause of a new run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum StartedBy {
-    /// A message or the end of a backoff. The spawn carries that input's stamp.
-    Message,
-    /// A start with its own stamp.
-    Start,
-    /// Like `Start`, but the run inherits the state of the previous one.
-    Restart,
-    /// Like `Start`, by a parent whose call waits for the result.
-    Call(CallId),
-}
 
 struct Beginning {
     spawn: Spawn,
@@ -240,16 +225,4 @@ impl Records {
         let fate = MessageFate::Started { step: None };
         self.note(&spawn.stamp, None, &spawn.child, fate);
     }
-}
-
-/// What a program says of a worker, or that it has none of that name.
-pub(in crate::shard) fn facts_in(
-    program: &dyn Program,
-    id: ProgramId,
-    worker: &str,
-) -> Result<WorkerFacts, Failure> {
-    program.worker(worker).ok_or_else(|| {
-        let what = format!("the program {id} has no worker {worker}");
-        Failure::new(codes::UNKNOWN_WORKER, what)
-    })
 }

@@ -49,9 +49,11 @@ impl Workers {
         self.outbox.records.prepare_answers(service.name())?;
         let waiting = self.dispatcher(&service).record.waiting;
         if waiting >= self.outbox.records.limits.service_queue {
-            let what = format!(
-                "{waiting} messages wait for the service {service} already (limit `service_queue`)"
-            );
+            let what = self
+                .outbox
+                .records
+                .wording()
+                .service_full(waiting, &service);
             let error = ServiceError::new(codes::SERVICE_FULL, what, true);
             return self.outbox.refuse_request(&message, &error);
         }

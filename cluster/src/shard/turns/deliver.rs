@@ -31,14 +31,8 @@ impl Workers {
             return self.withdraw(call, message);
         }
         if message.hops > self.outbox.records.limits.chain_hops {
-            let cause = Failure::new(
-                codes::CHAIN,
-                format!(
-                    "{} messages caused each other without anything from outside (limit \
-                     `chain_hops`): a loop that does not end by itself",
-                    message.hops
-                ),
-            );
+            let reason = self.outbox.records.wording().chain_too_long(message.hops);
+            let cause = Failure::new(codes::CHAIN, reason);
             return self.outbox.records.dead_letter(message, cause, None);
         }
         if let Intent::Subscribe(_) | Intent::Unsubscribe(_) | Intent::Emit(..) = message.intent {
@@ -231,15 +225,12 @@ impl Records {
     /// Rejects or dead-letters a message for which the `key` function failed.
     fn without_key(&mut self, message: Message, cause: Failure) -> Result<(), ShardError> {
         let name = message.to.name();
-        let place = cause.stack.first();
-        let place = place.map(|at| format!(" at {}:{}:{}", at.file, at.line, at.column));
-        let place = place.unwrap_or_default();
+        let location = cause.stack.first();
+        let location = location.map(|at| format!(" at {}:{}:{}", at.file, at.line, at.column));
+        let error = format!("{}{}", cause.message, location.unwrap_or_default());
         let cause = Failure {
             code: codes::KEY_FAILED.to_owned(),
-            message: format!(
-                "the `key` of {name} has no key for the message: {}{place}",
-                cause.message
-            ),
+            message: self.wording().key_failed(name, &error),
             ..cause
         };
         if self.refuse_watched(message.stamp.id, &cause) {
@@ -267,9 +258,13 @@ impl Records {
         }
     }
 
+    fn too_large_failure(&self, bytes: usize) -> Failure {
+        Failure::new(codes::TOO_LARGE, self.wording().parcel_too_large(bytes))
+    }
+
     /// Records a dead letter for an oversized parcel, without its body.
     pub(crate) fn too_large(&mut self, parcel: &Parcel, bytes: usize) -> Result<(), ShardError> {
-        let cause = too_large(bytes);
+        let cause = self.too_large_failure(bytes);
         let message = Message {
             stamp: parcel.stamp().clone(),
             from: match parcel {
@@ -299,7 +294,9 @@ impl Outbox {
         // The limit also applies within a shard, so that a script cannot observe its placement.
         if bytes > BODY_BYTES_MAX {
             return match parcel {
-                Parcel::Call(called) => self.refuse_call(&called, &too_large(bytes)),
+                Parcel::Call(called) => {
+                    self.refuse_call(&called, &self.records.too_large_failure(bytes))
+                }
                 parcel => self.records.too_large(&parcel, bytes),
             };
         }
@@ -313,14 +310,6 @@ impl Outbox {
         }
         self.send_to(target, &parcel)
     }
-}
-
-fn too_large(bytes: usize) -> Failure {
-    let what = format!(
-        "the message or configuration has {bytes} bytes, at most {BODY_BYTES_MAX} can \
-         travel between shards; send less, or a reference to it"
-    );
-    Failure::new(codes::TOO_LARGE, what)
 }
 
 /// Returns whether the runtime generated the address's key.

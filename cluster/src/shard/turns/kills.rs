@@ -95,7 +95,7 @@ impl Workers {
         self.outbox.note_kill(&mut instance, &given)?;
         self.outbox.records.refuse_mailbox(&mut instance)?;
         self.outbox.refuse_held(&mut instance, "it was cancelled")?;
-        let what = "the run was cancelled, and its time was over before all was undone";
+        let what = self.outbox.records.wording().undo_timed_out();
         let thrown = Failure::new(vm::CANCELLED, what).into();
         self.end_run(&mut instance, InstanceStatus::Killed, None, Some(&thrown))?;
         self.hot.put(place, instance);

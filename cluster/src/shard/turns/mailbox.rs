@@ -24,13 +24,9 @@ impl Workers {
     ) -> Result<(), ShardError> {
         let record = &mut *instance.record;
         if record.mailbox.waiting >= self.outbox.records.limits.turn.mailbox_messages {
-            let cause = Failure::new(
-                codes::MAILBOX_FULL,
-                format!(
-                    "{} messages wait for {} already (limit `mailbox_messages`)",
-                    record.mailbox.waiting, record.address
-                ),
-            );
+            let wording = self.outbox.records.wording();
+            let reason = wording.mailbox_full(record.mailbox.waiting, &record.address);
+            let cause = Failure::new(codes::MAILBOX_FULL, reason);
             record.mailbox.offered = record.mailbox.offered.min(record.mailbox.next);
             self.hot.put(place, instance);
             return self.outbox.records.dead_letter(message, cause, None);

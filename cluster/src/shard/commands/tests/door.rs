@@ -29,7 +29,7 @@ fn a_client_is_told_that_a_message_has_no_key_and_a_worker_leaves_a_dead_letter(
     let mut bench = Bench::new();
     let refused = refusal(bench.send("Counter", &[Do::Add(2)]));
     assert_eq!(refused.code, codes::KEY_FAILED);
-    let said = "the `key` of Counter has no key for the message: the message has no key";
+    let said = "the `key` function of Counter failed for this message: the message has no key";
     assert_eq!(refused.message, said);
     assert_eq!(bench.dead(), Vec::<String>::new());
     let Command::Send(heard) = bench.send_command("Counter", &[Do::Add(2)]) else {

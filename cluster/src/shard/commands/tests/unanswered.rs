@@ -114,7 +114,7 @@ fn an_answer_is_all_that_a_call_hears() {
     }
     let heard = output(&pair.0[0], &buy);
     assert_eq!([&heard[0], &heard[2]], [r#""paid""#; 2]);
-    assert!(heard[1].contains("gives no reply"), "{heard:?}");
+    assert!(heard[1].contains("did not reply"), "{heard:?}");
     // The start, and a message and a reply for each call.
     assert_eq!(history(&pair.0[0], &buy).len(), 7);
     for (bench, of) in [(&pair.0[0], buy), (&pair.0[1], format!("Till/{till}"))] {

@@ -191,3 +191,21 @@ fn the_program_that_served_a_name_is_known_for_each_moment() {
         assert_eq!(served(at), Some(program));
     }
 }
+
+#[test]
+fn stored_messages_change_their_text_with_version_4() {
+    let mut bench = Bench::new();
+    bench.shard.workers.outbox.records.semantics = 3;
+    let (door, target) = (bench.door(), address("Task/a"));
+    let kill = Command::Kill(KillRequest { door, target });
+    let old = refusal(bench.one(kill.clone()));
+    assert_eq!(old.message, "Task/a is no instance");
+    bench.one(Command::Follow(4));
+    assert_eq!(
+        refusal(bench.one(kill)),
+        old,
+        "a repeat gets the stored text"
+    );
+    let new = refusal(bench.kill("Task/a"));
+    assert_eq!(new.message, "there is no instance Task/a");
+}

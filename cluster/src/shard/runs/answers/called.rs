@@ -9,7 +9,7 @@ use crate::engine::exit;
 use crate::keys::{self, decode};
 use crate::message::{Called, Message, Parcel};
 use crate::record::{Failure, InstanceStatus, MessageFate};
-use crate::shard::runs::starts::StartedBy;
+use crate::shard::runs::new_records::StartedBy;
 use crate::shard::turns::scheduled::is_of_clock;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 

@@ -95,7 +95,7 @@ impl Records {
             to,
             program: None,
             hops,
-            body: exit::no_reply(from, why),
+            body: exit::no_reply(from, why, self.wording()),
             intent: Intent::Answer(call),
         });
     }
@@ -106,14 +106,14 @@ impl Outbox {
     pub(in crate::shard) fn refuse_held(
         &mut self,
         instance: &mut Instance,
-        why: &str,
+        reason: &str,
     ) -> Result<(), ShardError> {
         let tells = vm::semantics::reports_missing_replies(self.records.semantics);
         if !tells || instance.record.status != InstanceStatus::Running {
             return Ok(());
         }
         self.load_run(instance)?;
-        let why = killed(why);
+        let why = killed(reason);
         let by = (&instance.record.address, &instance.record.cause, 0);
         for question in questions_of(instance) {
             self.records.refuse_call(question, by, &why);

@@ -76,14 +76,14 @@ impl Workers {
                 continue;
             };
             if request.expires_ms <= self.outbox.records.now_ms {
-                self.give_up_request(&request, "its time is over")?;
+                let reason = self.outbox.records.wording().request_expired();
+                self.give_up_request(&request, reason)?;
                 continue;
             }
             self.leave_place(&request);
             if matches!(request.place, RequestPlace::Taken(_)) {
                 request.attempts += 1;
-                let reason =
-                    "the service reported work in progress, and did not answer in that time";
+                let reason = "the service accepted the request, but did not reply in the time that it specified";
                 self.outbox.records.note_silence(&request, reason);
             }
             self.ready_request(request)?;

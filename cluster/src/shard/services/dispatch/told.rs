@@ -63,13 +63,14 @@ impl Outbox {
         if attempts > ATTEMPTS_TOLD && !attempts.is_power_of_two() {
             return Ok(());
         }
-        let again = match again_ms {
-            0 => "asked again".to_owned(),
-            rest_ms if rest_ms.is_multiple_of(1000) => format!("again in {} s", rest_ms / 1000),
-            rest_ms => format!("again in {rest_ms} ms"),
+        let delay = match again_ms {
+            0 => None,
+            ms if ms.is_multiple_of(1000) => Some(format!("{} s", ms / 1000)),
+            ms => Some(format!("{ms} ms")),
         };
-        let told = Body::from_data(Data::text(format!("{said}, {again}")));
-        self.tell_sender(&request.message, told, Intent::Report)
+        let line = self.records.wording().attempt_note(said, delay.as_deref());
+        let line = Body::from_data(Data::text(line));
+        self.tell_sender(&request.message, line, Intent::Report)
     }
 
     pub(super) fn tell_sender(

@@ -149,7 +149,7 @@ impl Workers {
         self.outbox
             .records
             .note_still_waiting(&request.message, request.attempts)?;
-        let reason = "no answer in time";
+        let reason = self.outbox.records.wording().attempt_timed_out();
         self.outbox.records.note_silence(&request, reason);
         self.outbox.tell_attempt(&request, reason, 0)?;
         self.outbox.records.keep_request(&request);
