@@ -244,14 +244,14 @@ pub(crate) fn backlogs() -> Vec<u8> {
 }
 
 /// The index key of an instance with this status. For a bare name, the prefix of all such instances.
-pub(crate) fn standing(standing: Standing, address: &Address) -> Vec<u8> {
-    let key = Key::new(CENSUS).bytes(&[standing as u8]);
+pub(crate) fn standing(status: Standing, address: &Address) -> Vec<u8> {
+    let key = Key::new(CENSUS).bytes(&[status as u8]);
     key.address(address).0
 }
 
 /// The index prefix of a namespace's instances with this status.
-pub(crate) fn standing_in(standing: Standing, namespace: &Namespace) -> Vec<u8> {
-    let key = Key::new(CENSUS).bytes(&[standing as u8]);
+pub(crate) fn standing_in(status: Standing, namespace: &Namespace) -> Vec<u8> {
+    let key = Key::new(CENSUS).bytes(&[status as u8]);
     key.namespace(namespace).0
 }
 

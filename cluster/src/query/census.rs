@@ -54,20 +54,20 @@ pub fn backlog(reader: &dyn StateRead) -> Result<Vec<(Address, u64)>, QueryError
 /// Fails if the store fails or a record is corrupt.
 pub fn standing(
     reader: &dyn StateRead,
-    standing: Standing,
+    status: Standing,
     (namespace, name): (&Namespace, Option<&Address>),
     after: Option<&Address>,
     limit: usize,
 ) -> Result<Option<Vec<InstanceView>>, QueryError> {
-    if !standing.is_listed() || !is_whole(reader)? {
+    if !status.is_listed() || !is_whole(reader)? {
         return Ok(None);
     }
     let prefix = match name {
-        Some(name) => keys::standing(standing, &name.without_key()),
-        None => keys::standing_in(standing, namespace),
+        Some(name) => keys::standing(status, &name.without_key()),
+        None => keys::standing_in(status, namespace),
     };
     let from = match after {
-        Some(after) => successor(&keys::standing(standing, after)),
+        Some(after) => successor(&keys::standing(status, after)),
         None => prefix.clone(),
     };
     let until = prefix_end(&prefix);
@@ -77,7 +77,7 @@ pub fn standing(
         let address: Address = decode(&key, &bytes)?;
         // The status may have changed since the scan.
         let there = instance(reader, &address)?;
-        found.extend(there.filter(|view| view.standing() == standing));
+        found.extend(there.filter(|view| view.standing() == status));
     }
     Ok(Some(found))
 }

@@ -40,9 +40,9 @@ macro_rules! store_conformance {
     ($make:expr, $seed:expr) => {
         $crate::store_conformance!(@plain $make;
             units_are_visible_at_once_and_whole
-            an_open_unit_can_be_forgotten
-            a_refused_commit_leaves_the_unit_open
-            deletes_hide_what_lies_below
+            an_open_unit_can_be_rolled_back
+            a_rejected_commit_leaves_the_unit_open
+            deletes_hide_lower_layers
             scans_merge_all_layers_in_order
             empty_and_odd_ranges
             pages_of_a_view_cover_it_all
@@ -53,8 +53,8 @@ macro_rules! store_conformance {
             a_replacement_survives_a_crash
             groups_are_independent
             a_removed_group_is_closed_and_empty
-            what_is_set_aside_is_kept_and_only_read
-            a_closed_store_makes_way_for_the_next
+            set_aside_content_is_retained_and_read_only
+            a_closed_store_can_be_reopened
         );
         $crate::store_conformance!(@seeded $make, $seed;
             a_crash_leaves_a_prefix_of_the_units

@@ -64,10 +64,10 @@ pub enum StoreError {
         committed: u64,
     },
     /// A key or value outside its limits.
-    #[error("{what} of {bytes} bytes is outside its limits of {bytes_min} to {bytes_max} bytes")]
+    #[error("{part} of {bytes} bytes is outside its limits of {bytes_min} to {bytes_max} bytes")]
     Limit {
         /// `key` or `value`.
-        what: &'static str,
+        part: &'static str,
         /// Its size.
         bytes: usize,
         /// The smallest allowed size.

@@ -11,7 +11,7 @@ pub use crate::limits::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 pub fn check_pair(key: &[u8], value: Option<&[u8]>) -> Result<(), StoreError> {
     if key.is_empty() || key.len() > KEY_BYTES_MAX {
         return Err(StoreError::Limit {
-            what: "key",
+            part: "key",
             bytes: key.len(),
             bytes_min: 1,
             bytes_max: KEY_BYTES_MAX,
@@ -19,7 +19,7 @@ pub fn check_pair(key: &[u8], value: Option<&[u8]>) -> Result<(), StoreError> {
     }
     match value {
         Some(value) if value.len() > VALUE_BYTES_MAX => Err(StoreError::Limit {
-            what: "value",
+            part: "value",
             bytes: value.len(),
             bytes_min: 0,
             bytes_max: VALUE_BYTES_MAX,
@@ -60,11 +60,11 @@ mod tests {
     fn limits_name_the_side_that_is_outside() {
         assert!(matches!(
             check_pair(b"", None),
-            Err(StoreError::Limit { what: "key", .. })
+            Err(StoreError::Limit { part: "key", .. })
         ));
         assert!(matches!(
             check_pair(b"k", Some(&vec![0; VALUE_BYTES_MAX + 1])),
-            Err(StoreError::Limit { what: "value", .. })
+            Err(StoreError::Limit { part: "value", .. })
         ));
         assert_eq!(check_pair(&[1; KEY_BYTES_MAX], Some(b"")), Ok(()));
     }

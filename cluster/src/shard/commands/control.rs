@@ -3,7 +3,7 @@
 //! Work for the worker may be in any channel, so a kill takes three steps. Every shard opens a fence, which holds the
 //! worker's jobs. Sweeps end the instances. Then every shard closes the fence at the latest hybrid time that any shard reported.
 //!
-//! Guarantees: every step may be repeated, and does nothing once its operation is closed. A fence that is never closed
+//! Every step may be repeated, and does nothing once its operation is closed. A fence that is never closed
 //! expires.
 
 use transport::{Address, HybridTime, MessageId};

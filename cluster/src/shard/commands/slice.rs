@@ -1,6 +1,6 @@
 //! `Share` and `Slice`: the budgets of fair scheduling.
 //!
-//! Guarantees: budgets come from the log, never from a clock, so all replicas stop at the same job.
+//! Budgets come from the log, never from a clock, so all replicas stop at the same job.
 
 use super::{control, migrate, prune};
 use crate::entries::command::{Slice, Work};

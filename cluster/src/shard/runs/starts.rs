@@ -190,7 +190,7 @@ impl Workers {
             }
             None => {
                 self.outbox.records.meta.slots += 1;
-                let place = self.hot.place(spawn.child.clone());
+                let place = self.hot.reserve(spawn.child.clone());
                 (
                     place,
                     Instance::new(self.outbox.records.fresh(spawn, run_id, run_number)),

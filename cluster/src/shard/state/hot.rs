@@ -105,7 +105,7 @@ impl Instance {
         })
     }
 
-    /// Replaces the snapshot by the run that it encodes. What would be stored stays the same.
+    /// Replaces the snapshot by the run that it encodes. The stored form does not change.
     pub(crate) fn set_decoded(&mut self, run: Box<dyn Run>) {
         self.record.value.snapshot = None;
         self.run.value = Some(run);
@@ -147,11 +147,11 @@ impl Hot {
         let run_bytes = instance.record.snapshot.as_ref().map_or(0, Bytes::len);
         instance.weight = weight(bytes.len(), run_bytes);
         self.bytes += instance.weight;
-        Ok(Some((self.place(address.clone()), instance)))
+        Ok(Some((self.reserve(address.clone()), instance)))
     }
 
     /// Reserves a cache slot for an instance that is not cached.
-    pub(crate) fn place(&mut self, address: Address) -> Place {
+    pub(crate) fn reserve(&mut self, address: Address) -> Place {
         self.out += 1;
         Place(self.places.add(hash::address(&address), address))
     }

@@ -1,6 +1,6 @@
 //! Lanes: one queue of deferred jobs for each name that has a backlog.
 //!
-//! Guarantees: jobs leave a lane in the order in which they entered it. They live in the store, so a long backlog costs
+//! Jobs leave a lane in the order in which they entered it. They live in the store, so a long backlog costs
 //! neither memory nor time at a checkpoint. `turns::fairness` decides which jobs are deferred and which lane runs next.
 
 use transport::Address;

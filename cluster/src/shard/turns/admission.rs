@@ -1,6 +1,6 @@
 //! Enforces operator controls and quotas on client requests, queued jobs and new runs.
 //!
-//! Guarantees: a message or start that existed when all instances of its worker were killed or cancelled never starts
+//! A message or start that existed when all instances of its worker were killed or cancelled never starts
 //! a run, and a caller or watching parent learns of that. `commands::control` and `commands::quota` set the rules.
 
 use transport::{Address, Stamp};

@@ -4,7 +4,7 @@
 //! name, and so is every later job for a name that has a lane, is paused, or is over a quota. Slices serve the lanes
 //! round-robin.
 //!
-//! Guarantees: all jobs for one name keep their order. Budgets are counted per command, so batching changes nothing.
+//! All jobs for one name keep their order. Budgets are counted per command, so batching changes nothing.
 //! Without `Command::Share`, as in the sandbox and before semantics version 4, the run queue is strictly FIFO.
 
 use transport::Address;

@@ -69,7 +69,7 @@ impl Workers {
         if record.heard_ms.saturating_add(idle.after_ms) > now_ms {
             self.look_again(&mut instance, idle.after_ms);
         } else if let Some(end_ms) = end_of_long_delay(record, &activity, idle.after_ms) {
-            // What follows the delay gets the full idle time. A message may end the delay early, so check meanwhile.
+            // The code after the delay gets the full idle time. A message may end the delay early, so check meanwhile.
             let next_ms = now_ms.saturating_add(idle.after_ms);
             let due_ms = match end_ms <= next_ms {
                 true => end_ms.max(now_ms).saturating_add(idle.after_ms),

@@ -166,7 +166,7 @@ impl Workers {
         }
         if ran.late && vm::semantics::resets_failures_after_progress(self.outbox.records.semantics)
         {
-            // A late reply to an earlier call says nothing about the health of this run.
+            // A late reply is no progress, so it must not reset the failure count.
             instance.record.failures = failures;
         }
         self.outbox.records.keep_frame(&instance);

@@ -63,7 +63,7 @@ pub fn scans_merge_all_layers_in_order(subject: &mut impl Subject) {
 }
 
 /// A deletion hides a key whether or not either is flushed, and a later put is visible.
-pub fn deletes_hide_what_lies_below(subject: &mut impl Subject) {
+pub fn deletes_hide_lower_layers(subject: &mut impl Subject) {
     let mut store = subject.stores().open(GROUP).unwrap();
     let mut index = 0;
     for flush_put in [false, true] {

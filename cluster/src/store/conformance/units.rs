@@ -29,7 +29,7 @@ pub fn units_are_visible_at_once_and_whole(subject: &mut impl Subject) {
 }
 
 /// A rollback discards only the open unit.
-pub fn an_open_unit_can_be_forgotten(subject: &mut impl Subject) {
+pub fn an_open_unit_can_be_rolled_back(subject: &mut impl Subject) {
     let mut store = subject.stores().open(GROUP).unwrap();
     put(&mut *store, "kept", "1");
     store.commit(1).unwrap();
@@ -45,7 +45,7 @@ pub fn an_open_unit_can_be_forgotten(subject: &mut impl Subject) {
 }
 
 /// A non-increasing index or an oversized pair fails the commit and changes nothing.
-pub fn a_refused_commit_leaves_the_unit_open(subject: &mut impl Subject) {
+pub fn a_rejected_commit_leaves_the_unit_open(subject: &mut impl Subject) {
     let mut store = subject.stores().open(GROUP).unwrap();
     store.commit(5).unwrap();
     put(&mut *store, "a", "1");
@@ -145,7 +145,7 @@ pub fn a_removed_group_is_closed_and_empty(subject: &mut impl Subject) {
 }
 
 /// Set-aside content survives as read-only evidence, while the group starts empty.
-pub fn what_is_set_aside_is_kept_and_only_read(subject: &mut impl Subject) {
+pub fn set_aside_content_is_retained_and_read_only(subject: &mut impl Subject) {
     assert!(!subject.stores().set_aside(GROUP).unwrap(), "nothing there");
     for round in 1..=3_u64 {
         let value = round.to_string();
@@ -185,7 +185,7 @@ pub fn what_is_set_aside_is_kept_and_only_read(subject: &mut impl Subject) {
 }
 
 /// A closed store can be reopened, and dropping the old handle changes nothing.
-pub fn a_closed_store_makes_way_for_the_next(subject: &mut impl Subject) {
+pub fn a_closed_store_can_be_reopened(subject: &mut impl Subject) {
     let mut store = subject.stores().open(GROUP).unwrap();
     put(&mut *store, "flushed", "1");
     store.commit(1).unwrap();

@@ -40,7 +40,7 @@ fn done(call: &ServiceCall, result: EffectResult) -> Command {
 
 fn silent() -> EffectResult {
     EffectResult::Unanswered {
-        reason: "nobody listens".into(),
+        reason: "no subscriber".into(),
     }
 }
 

@@ -91,7 +91,8 @@ fn a_new_leader_looks_in_time_though_the_first_timer_was_cancelled() {
     });
     assert!(
         told.or(looks).is_some_and(|at| at <= 2000),
-        "{told:?}, {looks:?}"
+        "{:?}",
+        (told, looks)
     );
 }
 
