@@ -1,9 +1,7 @@
-//! `Kill`: an instance ended by a client.
+//! `Kill` and `Cancel`: a client ends an instance.
 //!
-//! Before it: the door. After it: the end of the run.
-//! Guarantees: takes effect at once, before what waits in the run queue; what the victim sent
-//! stands; a bare name means the one instance of a worker without `key`.
-//! Leaves to others: watchers, and what waits in the mailbox (`shard::ends`).
+//! Both take effect immediately, ahead of the run queue. Messages that the instance has already sent are still
+//! delivered. For `Kill`, a bare name means the single instance of a worker without `key`.
 
 use transport::Address;
 
@@ -16,14 +14,15 @@ use crate::shard::{Shard, ShardError, Workers};
 pub(crate) fn apply(shard: &mut Shard, request: &KillRequest) -> Result<Outcome, ShardError> {
     shard.request(&request.door, &request.target, |workers| {
         let Some(target) = workers.outbox.instance_meant(&request.target)? else {
-            let message = format!(
-                "{} is no instance: name one, as in {}/KEY",
-                request.target, request.target
-            );
+            let message = workers
+                .outbox
+                .records
+                .wording()
+                .key_required(&request.target);
             return Ok(Some(Refusal::new(codes::UNKNOWN_INSTANCE, message)));
         };
         workers.outbox.records.watch_at(&target);
-        // One that failed may still have state, which goes with it.
+        // A failed instance may still have state, which the kill removes.
         if !workers.keeps_state_of(&target)?
             && let Some(refusal) = refusal(workers, &target)?
         {
@@ -39,7 +38,7 @@ pub(crate) fn apply(shard: &mut Shard, request: &KillRequest) -> Result<Outcome,
     })
 }
 
-/// Ends an instance that undoes first what its sagas did.
+/// Cancels an instance, which undoes its sagas first.
 pub(crate) fn cancel(shard: &mut Shard, request: &KillRequest) -> Result<Outcome, ShardError> {
     shard.request(&request.door, &request.target, |workers| {
         let target = &request.target;
@@ -47,8 +46,7 @@ pub(crate) fn cancel(shard: &mut Shard, request: &KillRequest) -> Result<Outcome
             return Ok(Some(refusal));
         }
         if workers.computes(target)? {
-            let message =
-                format!("{target} is computed from what it reads: it ends without readers");
+            let message = workers.outbox.records.wording().cancel_reactive(target);
             return Ok(Some(Refusal::new(codes::REACTIVE, message)));
         }
         workers.cancel(target, (request.door.stamp.clone(), None))?;
@@ -57,15 +55,18 @@ pub(crate) fn cancel(shard: &mut Shard, request: &KillRequest) -> Result<Outcome
     })
 }
 
-/// Why nothing can be done with an instance that never was, or has ended.
+/// Rejects a request for an instance that does not exist or has ended.
 pub(super) fn refusal(
     workers: &mut Workers,
     target: &Address,
 ) -> Result<Option<Refusal>, ShardError> {
-    let refusal = |code: &str, what: &str| Some(Refusal::new(code, format!("{target} {what}")));
-    Ok(match workers.is_running(target)? {
-        None => refusal(codes::UNKNOWN_INSTANCE, "is no instance"),
-        Some(false) => refusal(codes::ENDED, "has ended already"),
-        Some(true) => None,
-    })
+    let (code, message) = match workers.is_running(target)? {
+        None => (
+            codes::UNKNOWN_INSTANCE,
+            workers.outbox.records.wording().no_instance(target),
+        ),
+        Some(false) => (codes::ENDED, format!("{target} has ended already")),
+        Some(true) => return Ok(None),
+    };
+    Ok(Some(Refusal::new(code, message)))
 }

@@ -1,8 +1,4 @@
-//! `Pause`: an instance that is to take nothing, or to go on.
-//!
-//! Before it: the door. After it: the turns that waited, where it goes on.
-//! Guarantees: takes effect at once, before what waits in the run queue; a repeat changes nothing.
-//! Leaves to others: what waits meanwhile (`shard::pauses`).
+//! `Pause`: pauses or resumes an instance. The command takes effect ahead of the run queue, and is idempotent.
 
 use super::kill;
 use crate::codes;
@@ -14,16 +10,14 @@ pub(crate) fn apply(shard: &mut Shard, request: &PauseRequest) -> Result<Outcome
     let target = &request.target;
     shard.request(&request.door, target, |workers| {
         if target.key().is_none() {
-            let message = format!("{target} is no instance: name one, as in {target}/KEY");
+            let message = workers.outbox.records.wording().key_required(target);
             return Ok(Some(Refusal::new(codes::UNKNOWN_INSTANCE, message)));
         }
         if let Some(refusal) = kill::refusal(workers, target)? {
             return Ok(Some(refusal));
         }
         if workers.computes(target)? {
-            let message = format!(
-                "{target} is computed from what it reads, and takes no messages that could wait"
-            );
+            let message = workers.outbox.records.wording().pause_reactive(target);
             return Ok(Some(Refusal::new(codes::REACTIVE, message)));
         }
         if let Some(refusal) = workers

@@ -1,8 +1,6 @@
-//! `Start`: a run that a client asks for, with a key or a fresh one.
+//! `Start`: a client starts a run, with a given or generated key.
 //!
-//! Before it: the door. After it: the first turn, here or at the shard of the fresh key.
-//! Guarantees: an instance that runs is not started again (`E-running`); a key that only the
-//! runtime makes is refused. Leaves to others: the run.
+//! The request is rejected if the instance is already running (`E-running`) or the key is reserved for the runtime.
 
 use transport::{Address, MessageId};
 
@@ -27,7 +25,7 @@ pub(crate) fn apply(shard: &mut Shard, request: &StartRequest) -> Result<Outcome
         if let Some(bytes) = largest.max().filter(|bytes| *bytes > BODY_BYTES_MAX) {
             return Ok(Some(Refusal::new(
                 codes::TOO_LARGE,
-                format!("it has {bytes} bytes, at most {BODY_BYTES_MAX} can travel"),
+                outbox.records.wording().start_too_large(bytes),
             )));
         }
         match prepare(workers, request)? {
@@ -37,7 +35,7 @@ pub(crate) fn apply(shard: &mut Shard, request: &StartRequest) -> Result<Outcome
     })
 }
 
-/// The instance to be started and its program.
+/// Resolves the instance to start and its program.
 fn prepare(
     workers: &mut Workers,
     request: &StartRequest,
@@ -69,7 +67,11 @@ fn prepare(
         Some(key) if key.starts_with(MADE_KEY_PREFIX) => {
             return Ok(Err(Refusal::new(
                 codes::RESERVED_KEY,
-                format!("keys that begin with {MADE_KEY_PREFIX:?} are made by the runtime"),
+                workers
+                    .outbox
+                    .records
+                    .wording()
+                    .reserved_key(MADE_KEY_PREFIX),
             )));
         }
         Some(key) => key.to_owned(),
@@ -84,7 +86,7 @@ fn prepare(
     if here && workers.is_running(&instance)? == Some(true) {
         return Ok(Err(Refusal::new(
             codes::RUNNING,
-            format!("{instance} runs already; kill it first, or choose another key"),
+            workers.outbox.records.wording().already_running(&instance),
         )));
     }
     Ok(Ok((instance, program)))

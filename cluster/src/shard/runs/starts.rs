@@ -1,40 +1,20 @@
-//! The beginning of runs: spawned, started, or begun by a message.
-//!
-//! Before it: `deliver`, spawns, the door's starts, activation. After it: the run's first turn.
-//! Guarantees: a run keeps the program it began with; an instance keeps its slot over all its runs.
-//! Leaves to others: ends and restarts, what a record begins with (`new_records`).
+//! Starts runs for spawns, client requests, messages, daemons and schedules.
 
 use std::sync::Arc;
 
 use transport::{Address, HopKind, MessageId, RunId, Stamp};
-use vm::CallId;
 
 use crate::codes;
-use crate::engine::{Program, WorkerFacts};
+use crate::engine::Program;
 use crate::entries::action::Action;
 use crate::message::{Body, Parcel, ProgramId, Spawn};
 use crate::record::{Failure, InstanceStatus, LabelsRecord, MessageFate};
-use crate::shard::runs::new_records::first_input;
-use crate::shard::runs::next_run::Left;
+use crate::shard::runs::new_records::{Left, StartedBy, facts_in, first_input};
 use crate::shard::state::hot::{Instance, Place};
 use crate::shard::state::queue::Job;
 use crate::shard::turns::turn::Given;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
-/// What begins a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum StartedBy {
-    /// A message, or the end of a rest: the spawn has its stamp.
-    Message,
-    /// A start with a stamp of its own.
-    Start,
-    /// As `Start`, where the run is to go on with the state of the last one.
-    Restart,
-    /// As `Start`, by a parent whose call waits for the end.
-    Call(CallId),
-}
-
-/// A run that is to begin.
 struct Beginning {
     spawn: Spawn,
     started_by: StartedBy,
@@ -42,13 +22,13 @@ struct Beginning {
 }
 
 impl Outbox {
-    /// Queues the start of a run that nobody asked for: of a daemon, or by a schedule.
+    /// Queues the start of a daemon or a scheduled run.
     pub(crate) fn start_root(&mut self, child: Address, program: ProgramId) {
         let spawn = self.root(child, program);
         self.push(Job::Parcel(Parcel::Spawn(spawn)));
     }
 
-    /// The start of a run that nobody asked for.
+    /// Builds the spawn for a run that the shard starts on its own.
     pub(in crate::shard) fn root(&mut self, child: Address, program: ProgramId) -> Spawn {
         let worker = child.name().to_owned();
         Spawn {
@@ -63,7 +43,7 @@ impl Outbox {
         }
     }
 
-    /// A program, or that the shard lacks it.
+    /// Returns an installed program, or a failure if it is missing.
     pub(in crate::shard) fn held(
         &mut self,
         id: ProgramId,
@@ -80,7 +60,7 @@ impl Outbox {
 }
 
 impl Workers {
-    /// A spawn from a parent, or a start that its home sent on.
+    /// Handles a spawn from a parent, or a start that a home shard forwarded.
     pub(crate) fn spawn(&mut self, spawn: Spawn) -> Result<(), ShardError> {
         if !self.outbox.records.is_home_of(&spawn.child) {
             return self.outbox.send(crate::message::Parcel::Spawn(spawn));
@@ -103,7 +83,7 @@ impl Workers {
         }
     }
 
-    /// Begins a run and lets it take its first turn.
+    /// Starts a run and executes its first turn.
     pub(crate) fn start_run(
         &mut self,
         mut spawn: Spawn,
@@ -190,7 +170,7 @@ impl Workers {
         }
     }
 
-    /// An instance with a run that has not started.
+    /// Creates the instance, or resets its record, with a run that has not started yet.
     fn new_run(
         &mut self,
         spawn: Spawn,
@@ -210,7 +190,7 @@ impl Workers {
             }
             None => {
                 self.outbox.records.meta.slots += 1;
-                let place = self.hot.place(spawn.child.clone());
+                let place = self.hot.reserve(spawn.child.clone());
                 (
                     place,
                     Instance::new(self.outbox.records.fresh(spawn, run_id, run_number)),
@@ -223,7 +203,7 @@ impl Workers {
 }
 
 impl Records {
-    /// The stamp of something that the shard itself makes happen.
+    /// Creates a stamp for a message that the shard generates itself.
     pub(crate) fn own_stamp(&mut self, cause: Option<&Stamp>) -> Stamp {
         self.meta.made += 1;
         let origin = self.run_origin(0).message(self.meta.made, 0);
@@ -240,21 +220,9 @@ impl Records {
         }
     }
 
-    /// A start that found its instance running.
+    /// Records a start whose instance was already running.
     fn note_start(&mut self, spawn: &Spawn) {
         let fate = MessageFate::Started { step: None };
         self.note(&spawn.stamp, None, &spawn.child, fate);
     }
-}
-
-/// What a program says of a worker, or that it has none of that name.
-pub(in crate::shard) fn facts_in(
-    program: &dyn Program,
-    id: ProgramId,
-    worker: &str,
-) -> Result<WorkerFacts, Failure> {
-    program.worker(worker).ok_or_else(|| {
-        let what = format!("the program {id} has no worker {worker}");
-        Failure::new(codes::UNKNOWN_WORKER, what)
-    })
 }

@@ -1,4 +1,4 @@
-//! Shards that follow different versions of `vm::semantics`, one beside the other or one after the other.
+//! Tests of shards with different semantics versions, side by side or across an upgrade.
 
 use super::calls::{Pair, history, replay};
 use super::dispatch::result;
@@ -29,7 +29,7 @@ fn a_call_is_answered_where_the_home_of_the_service_follows_an_earlier_version()
         (EffectResult::Answer(body("125")), "125"),
     ];
     for (answer, expected) in answers {
-        // What stands in braces says which shard it is.
+        // The group in braces determines the shard.
         let asker = format!("Asker/{{{key}}}{expected}");
         say(&mut pair.0[0], &asker, r#"{ "go": true }"#);
         pair.settle(false);
@@ -38,7 +38,7 @@ fn a_call_is_answered_where_the_home_of_the_service_follows_an_earlier_version()
             Action::Perform(call) => Some(call),
             _ => None,
         });
-        let call = call.expect("the service is asked as the earlier version does");
+        let call = call.expect("the request uses the version 1 queue");
         pair.0[1].one(Command::EffectDone(EffectDone {
             service: call.service,
             message: call.stamp.id,
@@ -190,4 +190,22 @@ fn the_program_that_served_a_name_is_known_for_each_moment() {
         assert!(program.is_some());
         assert_eq!(served(at), Some(program));
     }
+}
+
+#[test]
+fn stored_messages_change_their_text_with_version_4() {
+    let mut bench = Bench::new();
+    bench.shard.workers.outbox.records.semantics = 3;
+    let (door, target) = (bench.door(), address("Task/a"));
+    let kill = Command::Kill(KillRequest { door, target });
+    let old = refusal(bench.one(kill.clone()));
+    assert_eq!(old.message, "Task/a is no instance");
+    bench.one(Command::Follow(4));
+    assert_eq!(
+        refusal(bench.one(kill)),
+        old,
+        "a repeat gets the stored text"
+    );
+    let new = refusal(bench.kill("Task/a"));
+    assert_eq!(new.message, "there is no instance Task/a");
 }
