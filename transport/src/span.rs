@@ -3,6 +3,7 @@
 //! Span ids are derived from message ids, so a hop has the same span on every node. The sink handles batching and
 //! export.
 
+use crate::stamp::Stamp;
 use crate::trace::{HopKind, TraceContext};
 
 /// The value of a span's attribute.
@@ -39,6 +40,11 @@ pub struct Span {
 pub trait SpanSink: Send + Sync + 'static {
     /// Returns whether spans are exported. If not, callers can skip creating them.
     fn is_enabled(&self) -> bool;
+    /// Returns whether the trace of a message is sampled. The result depends only on the trace, so that nodes with the
+    /// same settings agree.
+    fn samples(&self, stamp: &Stamp) -> bool {
+        stamp.trace.is_sampled()
+    }
     /// Records one span.
     fn record(&self, span: Span);
 }

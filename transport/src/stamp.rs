@@ -24,6 +24,12 @@ pub struct Stamp {
 }
 
 impl Stamp {
+    /// Returns whether the trace was started by a caller outside the cluster.
+    #[must_use]
+    pub fn continues_trace(&self) -> bool {
+        self.trace.trace_id != TraceContext::trace_of(self.root)
+    }
+
     /// Creates the stamp of a story's first message. `trace` is the caller's trace context, if any.
     #[must_use]
     pub fn root(id: MessageId, time: HybridTime, trace: Option<&TraceContext>) -> Self {

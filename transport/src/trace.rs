@@ -143,6 +143,11 @@ impl TraceContext {
         self.flags & FLAG_SAMPLED != 0
     }
 
+    /// Sets or clears the sampled flag.
+    pub const fn set_sampled(&mut self, is_sampled: bool) {
+        self.flags = self.flags & !FLAG_SAMPLED | is_sampled as u8;
+    }
+
     /// Returns the value of the `traceparent` header.
     #[must_use]
     pub fn traceparent(&self) -> String {

@@ -14,6 +14,7 @@ pub mod fatal;
 pub mod group;
 pub mod health;
 pub mod heartbeat;
+pub mod latencies;
 pub mod leadership;
 pub mod limits;
 pub mod log;

@@ -39,7 +39,6 @@ pub(crate) enum OperationKind {
     ShardMove,
     ReplicaRebuild,
     BackupWrite,
-    BackupRestore,
 }
 
 /// The span of an operation in progress. If it is dropped before it is finished, it is marked as interrupted.
@@ -59,7 +58,6 @@ impl Operation {
             OperationKind::ShardMove => root_span!("shard.move"),
             OperationKind::ReplicaRebuild => root_span!("replica.rebuild"),
             OperationKind::BackupWrite => root_span!("backup.write"),
-            OperationKind::BackupRestore => root_span!("backup.restore"),
         };
         Self {
             span,

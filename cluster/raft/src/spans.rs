@@ -27,6 +27,12 @@ pub(crate) fn hop(stamp: &Stamp, hop: HopKind, parent: Option<[u8; 8]>, times: (
     }
 }
 
+/// Returns whether a message's spans are recorded. The gateway has set the flag of the traces that it started. A shard
+/// cannot sample, because it is deterministic, so the traces of schedules and daemons are sampled here.
+pub(crate) fn is_sampled(stamp: &Stamp, sink: &dyn SpanSink) -> bool {
+    stamp.trace.is_sampled() && sink.samples(stamp)
+}
+
 /// Returns the span id of a hop of a message.
 fn id_of(message: MessageId, hop: HopKind) -> [u8; 8] {
     transport::trace::span_id(message, hop)
@@ -112,7 +118,7 @@ impl Committed for Command {
 
 /// Records the time from append to commit, as a child of the gateway's span.
 fn commit(stamp: &Stamp, times: (u64, u64), sink: &dyn SpanSink) {
-    if stamp.trace.is_sampled() {
+    if is_sampled(stamp, sink) {
         let parent = id_of(stamp.id, HopKind::Door);
         sink.record(hop(stamp, HopKind::Commit, Some(parent), times));
     }
@@ -123,7 +129,7 @@ pub(crate) type Leg = (ShardId, u64);
 
 /// Records the arrival at the target shard, as a child of the send span.
 fn deliver(stamp: &Stamp, leg: Leg, times: (u64, u64), sink: &dyn SpanSink) {
-    if stamp.trace.is_sampled() {
+    if is_sampled(stamp, sink) {
         let parent = leg_id(stamp.id, HopKind::Send, leg);
         let mut span = hop(stamp, HopKind::Deliver, Some(parent), times);
         span.context.span_id = leg_id(stamp.id, HopKind::Deliver, leg);
@@ -137,7 +143,7 @@ fn leg_id(message: MessageId, hop: HopKind, (source, number): Leg) -> [u8; 8] {
 
 /// Records the time from sending a message to another shard until that shard acknowledged it.
 pub(crate) fn send(stamp: &Stamp, leg: Leg, times: (u64, u64), sink: &dyn SpanSink) {
-    if stamp.trace.is_sampled() {
+    if is_sampled(stamp, sink) {
         let mut span = hop(stamp, HopKind::Send, Some(cause_of(stamp)), times);
         span.context.span_id = leg_id(stamp.id, HopKind::Send, leg);
         sink.record(span);
@@ -152,7 +158,7 @@ pub(crate) fn effect(
     error: Option<String>,
     sink: &dyn SpanSink,
 ) {
-    if stamp.trace.is_sampled() {
+    if is_sampled(stamp, sink) {
         let mut span = hop(stamp, HopKind::Effect, Some(taken_id(stamp.id)), times);
         let name = Attribute::Text(service.to_owned());
         span.attributes.push(("troupe.service", name));
@@ -165,7 +171,7 @@ pub(crate) fn effect(
 /// letter. The span starts when the message was sent.
 pub(crate) fn settled(news: &SettledNews, times: (u64, u64), sink: &dyn SpanSink) {
     let stamp = &news.stamp;
-    if !stamp.trace.is_sampled() {
+    if !is_sampled(stamp, sink) {
         return;
     }
     let is_call = matches!(news.fate, MessageFate::Acknowledged { .. });
@@ -205,7 +211,7 @@ fn outcome(fate: &MessageFate) -> (&'static str, Option<String>) {
 
 /// Records the root span of a story that a timer or a deploy started, in place of a gateway span.
 pub(crate) fn began(stamp: &Stamp, times: (u64, u64), sink: &dyn SpanSink) {
-    if stamp.trace.is_sampled() {
+    if is_sampled(stamp, sink) {
         let mut span = hop(stamp, HopKind::Timer, None, times);
         span.context.span_id = stamp.trace.span_id;
         sink.record(span);
@@ -215,7 +221,7 @@ pub(crate) fn began(stamp: &Stamp, times: (u64, u64), sink: &dyn SpanSink) {
 /// Records a turn.
 pub(crate) fn turn(news: &TurnNews, times: (u64, u64), sink: &dyn SpanSink) {
     let stamp = &news.stamp;
-    if !stamp.trace.is_sampled() {
+    if !is_sampled(stamp, sink) {
         return;
     }
     let mut span = hop(stamp, HopKind::Turn, Some(cause_of(stamp)), times);

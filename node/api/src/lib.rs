@@ -25,9 +25,12 @@ pub use access::WhoView;
 pub use calls::{CallErrorView, CallView, FailCallRequest};
 pub use cluster::{
     BehindView, ClusterView, NodeProblem, NodeView, PlaceView, RebalanceRequest, RebalanceView,
-    RecoverRequest, RecoveryView, ReleasedBackup, ReplicaView, SemanticsRequest, ShardView, TransferRequest,
+    RecoverRequest, RecoveryView, ReleasedBackup, ReplicaView, SemanticsRequest, ShardView,
+    TransferRequest,
 };
-pub use dead_letters::{DeadLetterFilter, DeadLetterId, DeadLetterPage, DeadLetterView, DeadLettersDone};
+pub use dead_letters::{
+    DeadLetterFilter, DeadLetterId, DeadLetterPage, DeadLetterView, DeadLettersDone,
+};
 pub use health::{FailingSubscription, Readiness};
 pub use instances::{
     CountPage, CountView, ErrorView, HistoryEvent, HistoryPage, InstancePage, InstanceSummary,

@@ -11,12 +11,13 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use cluster::engine::script::ScriptEngine;
-use cluster_raft::apply::ThreadPool;
-use cluster_raft::beginning::Beginning;
-use cluster_raft::bootstrap::Discovery;
-use cluster_raft::disk::FileDisk;
-use cluster_raft::network::Buses;
+use cluster_raft::latencies::Latencies;
+use cluster_raft::membership::discovery::Discovery;
+use cluster_raft::node::beginning::Beginning;
+use cluster_raft::ports::disk::FileDisk;
 use cluster_raft::ports::{SystemClock, SystemEntropy};
+use cluster_raft::rpc::Buses;
+use cluster_raft::state_machine::apply_threads::ThreadPool;
 use cluster_raft::types::NodeInfo;
 use cluster_raft::{Config as GroupsConfig, Groups, Ports};
 use cluster_store::{DiskSettings, DiskStores};
@@ -111,8 +112,14 @@ impl Node {
 
         let bus = Arc::clone(&buses.traffic);
         let outgoing = (client(config, http, &outside), Arc::clone(&outside));
-        let ports = ports(config, buses, outgoing, Arc::clone(&spans))?;
         let mut settings = groups_config(config, http)?;
+        let ports = ports(
+            config,
+            buses,
+            outgoing,
+            Arc::clone(&spans),
+            &settings.latencies,
+        )?;
         settings.beginning = beginning;
         let groups = Groups::start(settings, ports).await?;
         if let Some(sink) = &sink {
@@ -250,6 +257,7 @@ fn ports(
     buses: Buses,
     (client, outside): (OutgoingClient, Arc<Outside>),
     spans: Arc<dyn SpanSink>,
+    latencies: &Latencies,
 ) -> anyhow::Result<Ports> {
     let folder = |name: &str| folder(&config.data, name);
     let stores = DiskSettings {
@@ -266,7 +274,9 @@ fn ports(
         clock: Arc::new(SystemClock),
         entropy: Arc::new(SystemEntropy),
         identity_disk: Arc::new(FileDisk::open(&folder("identity")?)?),
-        log_disk: Arc::new(FileDisk::open(&folder("log")?)?),
+        log_disk: Arc::new(
+            FileDisk::open(&folder("log")?)?.with_flush_histogram(latencies.flushes.clone()),
+        ),
         spool_disk: Arc::new(FileDisk::open(&folder("received")?)?),
         payload_disk: Arc::new(FileDisk::open(&folder("payloads")?)?),
         stores: Arc::new(stores),

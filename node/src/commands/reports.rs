@@ -8,7 +8,7 @@ use std::time::Duration;
 use api::JsonText;
 use cluster::action::TurnNews;
 use cluster::record::TurnOutcome;
-use cluster_raft::driver::waiters::News;
+use cluster_raft::state_machine::news::News;
 use server::door::questions::History;
 use server::door::{Consistency, Door};
 use server::http::views;

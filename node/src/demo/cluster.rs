@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail};
 use api::ClusterView;
 use bench::Client;
-use cluster_raft::network::Buses;
+use cluster_raft::rpc::Buses;
 use server::composition::Node;
 use server::config::Config;
 use transport::NodeId;

@@ -8,9 +8,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use cluster_raft::apply::{ApplyThreads, Job};
-use cluster_raft::disk::Disk;
 use cluster_raft::log::{Log, LogConfig, LogError, LogThreads};
+use cluster_raft::ports::disk::Disk;
+use cluster_raft::state_machine::apply_threads::{ApplyThreads, Job};
 use tests::random::Random;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 

@@ -195,8 +195,8 @@ impl Bus for SimulatedBus {
 }
 
 /// The three connections of a node: one network carries them all.
-pub(crate) fn buses(network: &Network, life: Life) -> cluster_raft::network::Buses {
-    cluster_raft::network::Buses::shared(Arc::new(SimulatedBus {
+pub(crate) fn buses(network: &Network, life: Life) -> cluster_raft::rpc::Buses {
+    cluster_raft::rpc::Buses::shared(Arc::new(SimulatedBus {
         network: network.clone(),
         life,
     }))

@@ -11,7 +11,7 @@ use cluster::command::{Command, DoorHeader, DoorSequence, Idempotency, SendReque
 use cluster::outcome::{Outcome, Progress};
 use cluster::{codes, shard_of};
 use cluster_raft::Groups;
-use cluster_raft::proposer::ProposeError;
+use cluster_raft::errors::ProposeError;
 use serde_json::json;
 use tests::random::Random;
 use tokio::sync::oneshot;

@@ -6,7 +6,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use cluster_raft::disk::{Disk, DiskFile, Fill, MemoryDisk};
+use cluster_raft::ports::disk::{Disk, DiskFile, Fill, MemoryDisk};
 
 use crate::trace::{Trace, digest};
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster::command::{Command, DoorHeader, DoorSequence, StartRequest};
 use cluster::{query, shard_of};
-use cluster_raft::http::{HttpClient, HttpError, HttpRequest, HttpResponse};
+use cluster_raft::ports::http::{HttpClient, HttpError, HttpRequest, HttpResponse};
 use futures::future::BoxFuture;
 use transport::{Address, HybridTime, Incarnation, MessageId, NodeId, ShardId, Stamp};
 

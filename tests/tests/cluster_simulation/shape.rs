@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cluster::system::Semantics;
 use cluster_raft::Config;
-use cluster_raft::settings::Timing;
+use cluster_raft::group::timing::Timing;
 use tests::random::Random;
 
 use crate::NODES;

@@ -14,14 +14,12 @@ use cluster::system::{Member, MemberState, SystemError};
 use cluster::{Entry, EntryStamp, Outcome, Shard, ShardError, ShardIdentity, System};
 use openraft_rt_tokio::TokioRuntime;
 use tokio::sync::oneshot;
-use tracing::Instrument;
 use transport::{ClusterId, Incarnation, NodeId as MemberId, ShardId};
 
 use super::format::{FormatError, Head, Reader, Record};
 use crate::errors::MachineError;
 use crate::limits::LogLimits;
 use crate::log::{self, GroupLog, Log, LogConfig, LogError, encode_log_id};
-use crate::operation::{Operation, OperationKind};
 use crate::ports::disk::Disk;
 use crate::ports::{Clock, Entropy};
 use crate::records::identity::{Identity, IdentityError, IdentityFile};
@@ -111,24 +109,6 @@ pub struct Restored {
 /// # Errors
 /// See [`RestoreError`]. After an error the directories contain partial data, and no node may start from them.
 pub async fn restore<R: Read>(
-    from: R,
-    new: NewCluster,
-    ports: RestorePorts,
-    mut progress: impl FnMut(u64),
-) -> Result<Restored, RestoreError> {
-    let mut operation = Operation::start(OperationKind::BackupRestore);
-    let mut bytes = 0;
-    let restoring = restore_groups(from, new, ports, |offset| {
-        bytes = offset;
-        progress(offset);
-    });
-    let restored = restoring.instrument(operation.span()).await;
-    operation.add_bytes(bytes);
-    operation.finish(&restored);
-    restored
-}
-
-async fn restore_groups<R: Read>(
     from: R,
     new: NewCluster,
     ports: RestorePorts,

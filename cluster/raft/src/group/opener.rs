@@ -14,6 +14,7 @@ use super::proposer::{Pacer, Proposer, ProposerParts};
 use super::timing::Timing;
 use crate::clock::ShardTime;
 use crate::errors::GroupError;
+use crate::latencies::Latencies;
 use crate::limits::ProposerLimits;
 use crate::log::{self, GroupLog, Log};
 use crate::ports::{Clock, Entropy};
@@ -48,6 +49,7 @@ pub struct Opener {
     pub(crate) pacer: Arc<Pacer>,
     /// Worker statistics of the shards that this node leads.
     pub(crate) activity: Arc<Activity>,
+    pub(crate) latencies: Latencies,
 }
 
 impl Opener {
@@ -141,6 +143,7 @@ impl Opener {
             entropy: Arc::clone(&self.entropy),
             limits: Arc::clone(&self.limits),
             observer: Arc::new(CommitSpans::new(Arc::clone(&self.spans))),
+            latencies: self.latencies.clone(),
             log: self.log.clone(),
             memory: Arc::clone(&self.memory),
             pacer: Arc::clone(&self.pacer),

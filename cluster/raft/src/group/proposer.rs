@@ -18,6 +18,7 @@ use tokio::sync::{mpsc, oneshot};
 use super::Group;
 use crate::clock::ShardTime;
 use crate::errors::{ProposeError, group_name, propose_error};
+use crate::latencies::{Latencies, seconds};
 use crate::limits::ProposerLimits;
 use crate::log::{Log, LogError};
 use crate::payloads::Claim;
@@ -84,6 +85,8 @@ pub struct ProposerParts<C> {
     pub limits: Arc<ProposerLimits>,
     /// The observer that is notified of commits.
     pub observer: Arc<dyn CommitObserver<C>>,
+    /// The latency histograms.
+    pub latencies: Latencies,
     /// The log, checked for free disk space.
     pub log: Log,
     /// The memory budget, checked for unflushed state.
@@ -317,8 +320,12 @@ async fn write<P: Protocol>(
     let deadline = Duration::from_millis(parts.limits.append_deadline_ms);
     let written = parts.group.write(EntryData(data), deadline).await;
     let answer = written.map_err(|error| propose_error(group, error))?;
+    let end = parts.clock.unix_nanos();
+    parts
+        .latencies
+        .commits
+        .observe(seconds(end.saturating_sub(start)));
     if let Some(commands) = observed {
-        let end = parts.clock.unix_nanos();
         parts.observer.committed(&commands, start, end);
     }
     let outcomes = P::outcomes(&answer).map_err(|reason| ProposeError::Unavailable { reason })?;

@@ -32,6 +32,7 @@ use crate::clock::ShardTime;
 use crate::errors::ProposeError;
 use crate::group::Group;
 use crate::group::proposer::Proposer;
+use crate::latencies::Latencies;
 use crate::limits::DriverLimits;
 use crate::ports::Clock;
 use crate::ports::http::HttpClient;
@@ -74,6 +75,8 @@ pub struct DriverParts {
     pub standing: Arc<Standing>,
     /// The worker statistics.
     pub activity: Arc<Activity>,
+    /// The latency histograms.
+    pub latencies: Latencies,
 }
 
 impl DriverParts {
@@ -198,7 +201,12 @@ impl Leadership {
                     let calls = Arc::clone(&self.calls);
                     self.tasks.spawn(effects::perform(parts, calls, call));
                 }
-                Action::Ask(request) => self.requests.ask(request),
+                Action::Ask(mut request) => {
+                    // The service receives the flag in `traceparent`.
+                    let is_sampled = spans::is_sampled(&request.stamp, &*self.parts.spans);
+                    request.stamp.trace.set_sampled(is_sampled);
+                    self.requests.ask(request);
+                }
                 Action::Forget(request) => self.requests.forget(request),
                 Action::Continue => self.more.notify_one(),
                 Action::Output(output) => {

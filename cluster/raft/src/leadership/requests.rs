@@ -167,13 +167,16 @@ async fn perform_once(parts: &DriverParts, service: BuiltIn, request: &Dispatch)
     word
 }
 
-/// Counts a failed attempt, and exports the attempt's span.
+/// Records the metrics and the span of an attempt.
 fn note_attempt(parts: &DriverParts, request: &Dispatch, start: u64, error: Option<String>) {
     if let (Some(from), Some(_)) = (&request.from, &error) {
         parts.activity.note_service_error(from);
     }
+    let times = (start, parts.clock.unix_nanos());
+    parts
+        .latencies
+        .observe_service_call(&request.service, times.1.saturating_sub(start));
     if parts.spans.is_enabled() {
-        let times = (start, parts.clock.unix_nanos());
         let service = request.service.to_string();
         spans::effect(&request.stamp, &service, times, error, &*parts.spans);
     }

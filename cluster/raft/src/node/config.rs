@@ -4,6 +4,7 @@ use transport::ClusterName;
 
 use super::beginning::Beginning;
 use crate::group::timing::Timing;
+use crate::latencies::Latencies;
 use crate::limits::{
     ClusterLimits, DriverLimits, LogLimits, MemoryLimits, PayloadLimits, ProposerLimits,
 };
@@ -26,6 +27,8 @@ pub struct Config {
     pub founding: Founding,
     /// Receives the startup progress.
     pub beginning: Beginning,
+    /// The latency histograms.
+    pub latencies: Latencies,
     /// Raft's timeouts.
     pub timing: Timing,
     /// The limits of the log.
@@ -59,6 +62,7 @@ impl Config {
             recover_system: false,
             founding,
             beginning: Beginning::default(),
+            latencies: Latencies::default(),
             timing: Timing::default(),
             log_limits: LogLimits::default(),
             proposer_limits: ProposerLimits::default(),

@@ -31,6 +31,7 @@ use transport::{Address, ClusterId, Incarnation, Namespace, ShardId, Subjects};
 
 use crate::backup::{Backup, HoldError};
 use crate::errors::ProposeError;
+use crate::latencies::Latencies;
 use crate::leadership::transfer::{self, Clocks};
 use crate::log::LogStatistics;
 use crate::payloads::PayloadStatistics;
@@ -305,6 +306,12 @@ impl Groups {
     #[must_use]
     pub fn activity(&self) -> Vec<(Namespace, String, WorkerActivity)> {
         self.inner.parts.opener.activity.all()
+    }
+
+    /// Returns the latency histograms.
+    #[must_use]
+    pub fn latencies(&self) -> &Latencies {
+        &self.inner.parts.opener.latencies
     }
 
     /// Returns the instance counts by name in the shards that this node leads. Shards without counts are skipped.

@@ -151,6 +151,7 @@ fn opener(config: &Config, ports: &Ports, prepared: &Prepared) -> Opener {
         memory: Memory::new(config.memory_limits.clone(), Arc::clone(&ports.stores)),
         pacer: Arc::default(),
         activity: Activity::new(),
+        latencies: config.latencies.clone(),
     }
 }
 

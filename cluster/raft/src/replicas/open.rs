@@ -63,6 +63,7 @@ impl ReplicaOpener {
         let load = Load::new();
         let machine = MachineParts {
             load: Arc::clone(&load),
+            latencies: self.groups.latencies.clone(),
             engine: Arc::clone(&self.engine),
             events,
             news: Arc::clone(&news),
@@ -90,6 +91,7 @@ impl ReplicaOpener {
             spans: Arc::clone(&self.groups.spans),
             standing: Arc::clone(&standing),
             activity: Arc::clone(&self.groups.activity),
+            latencies: self.groups.latencies.clone(),
         };
         Ok(Arc::new(LocalShard {
             id: identity.shard,

@@ -18,6 +18,7 @@ use super::memory::{Memory, Share};
 use super::news::{News, NewsBoard};
 use crate::clock::ShardTime;
 use crate::errors::MachineError;
+use crate::latencies::Latencies;
 use crate::ports::Clock;
 use bytes::Bytes;
 use cluster::Command;
@@ -48,6 +49,8 @@ pub enum DriverEvent {
 pub struct MachineParts {
     /// The load counter.
     pub load: Arc<Load>,
+    /// The latency histograms.
+    pub latencies: Latencies,
     /// The engine that runs turns.
     pub engine: Arc<dyn Engine>,
     /// The channel to the driver.
@@ -227,6 +230,11 @@ impl Machine for ShardMachine {
                 .monotonic_nanos()
                 .saturating_sub(start_nanos),
         };
+        if self.leading {
+            self.parts
+                .latencies
+                .observe_turns(&applied.actions, cost.nanos);
+        }
         self.share.tell(worker_bytes);
         self.parts.time.observe(now_ms);
         self.take_stand(index, &entry, &applied.outcomes)?;

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
-use cluster_raft::settings::{ROUND_TRIP_MS, ROUND_TRIP_MS_MAX};
+use cluster_raft::group::timing::{ROUND_TRIP_MS, ROUND_TRIP_MS_MAX};
 use serde::{Deserialize, Serialize};
 use transport_direct::{DirectOptions, TlsFiles};
 
@@ -279,9 +279,14 @@ impl Config {
 }
 
 fn host_name() -> String {
-    Some(rustix::system::uname().nodename().to_string_lossy().into_owned())
-        .filter(|name| !name.is_empty())
-        .unwrap_or_else(|| "node".to_owned())
+    Some(
+        rustix::system::uname()
+            .nodename()
+            .to_string_lossy()
+            .into_owned(),
+    )
+    .filter(|name| !name.is_empty())
+    .unwrap_or_else(|| "node".to_owned())
 }
 
 #[cfg(test)]

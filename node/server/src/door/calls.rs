@@ -8,7 +8,7 @@ use cluster::command::{
 };
 use cluster::message::Body;
 use cluster::outcome::{Outcome, Receipt};
-use cluster_raft::driver::waiters::Topic;
+use cluster_raft::state_machine::news::Topic;
 use transport::{
     Address, Attribute, HopKind, MessageId, ShardId, Span, SpanSink, Stamp, TraceContext,
 };

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use cluster_raft::driver::waiters::{News, Topic, TopicNews};
+use cluster_raft::state_machine::news::{News, Topic, TopicNews};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::time::Instant;
 use transport::ShardId;
@@ -111,7 +111,7 @@ mod tests {
 
     use cluster::action::RunEnded;
     use cluster::record::InstanceStatus;
-    use cluster_raft::driver::waiters::NewsBoard;
+    use cluster_raft::state_machine::news::NewsBoard;
     use transport::{Address, Namespace, RunId};
 
     use super::*;

@@ -237,9 +237,12 @@ impl Door {
             node_incarnation: origin.incarnation,
             sequence: origin.sequence,
         });
+        let mut stamp = Stamp::root(id, self.tick(), trace);
+        let is_sampled = self.spans.samples(&stamp);
+        stamp.trace.set_sampled(is_sampled);
         Ok(DoorHeader {
             origin,
-            stamp: Stamp::root(id, self.tick(), trace),
+            stamp,
             idempotency,
         })
     }

@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use cluster::query::QueryError;
-use cluster_raft::remote::CallHandler;
+use cluster_raft::rpc::CallHandler;
 use futures::future::BoxFuture;
 use transport::ShardId;
 

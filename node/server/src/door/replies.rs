@@ -5,7 +5,7 @@
 use api::{JsonText, Outcome};
 use cluster::message::Body;
 use cluster::record::{Failure, InstanceStatus, seen_status};
-use cluster_raft::driver::waiters::Topic;
+use cluster_raft::state_machine::news::Topic;
 use tokio::time::Instant;
 use transport::{Address, MessageId};
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use cluster::command::Command;
 use cluster::outcome::{Outcome, Refusal};
 use cluster::system::{SystemCommand, SystemOutcome};
-use cluster_raft::proposer::ProposeError;
+use cluster_raft::errors::ProposeError;
 use tokio::time::Instant;
 use transport::ShardId;
 

@@ -10,7 +10,7 @@ use cluster::action::{RunEnded, TurnNews};
 use cluster::outcome::Progress;
 use cluster::query::InstanceView;
 use cluster::record::{InstanceStatus, MessageFate, TurnOutcome, seen_status};
-use cluster_raft::driver::waiters::{News, Topic};
+use cluster_raft::state_machine::news::{News, Topic};
 use tokio::time::Instant;
 use transport::{Address, MessageId, RunId, ShardId};
 

@@ -59,7 +59,9 @@ pub(super) async fn release(
     Parameters(whole): Parameters<Whole>,
 ) -> Result<Json<api::ReleasedBackup>, DoorError> {
     context.door()?.release_backup(whole.cut)?;
-    Ok(Json(api::ReleasedBackup { released: whole.cut }))
+    Ok(Json(api::ReleasedBackup {
+        released: whole.cut,
+    }))
 }
 
 async fn next(mut backup: Backup) -> std::io::Result<Option<(bytes::Bytes, Backup)>> {

@@ -6,9 +6,9 @@ use axum::extract::State;
 use axum::http::HeaderMap;
 use cluster::dispatch::CallOrder;
 
+use super::Context;
 use super::instances::{instance_address, show};
 use super::request::{Body, Place, WaitName, delivery};
-use super::Context;
 use crate::door::{Consistency, DoorError};
 
 /// The maximum size in bytes of a failure message, which is stored in history.

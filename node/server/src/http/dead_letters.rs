@@ -1,6 +1,6 @@
 //! `/v1/dead-letters`: lists, retries and discards dead letters.
 
-use api::{DeadLetterId, DeadLetterFilter, DeadLetterPage, DeadLetterView, DeadLettersDone};
+use api::{DeadLetterFilter, DeadLetterId, DeadLetterPage, DeadLetterView, DeadLettersDone};
 use axum::Json;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
@@ -147,7 +147,10 @@ pub(super) async fn retry(
         .await?;
     Ok((
         StatusCode::ACCEPTED,
-        Json(DeadLetterId { shard: shard.0, number }),
+        Json(DeadLetterId {
+            shard: shard.0,
+            number,
+        }),
     ))
 }
 
@@ -164,7 +167,10 @@ pub(super) async fn discard(
         .await?;
     Ok((
         StatusCode::OK,
-        Json(DeadLetterId { shard: shard.0, number }),
+        Json(DeadLetterId {
+            shard: shard.0,
+            number,
+        }),
     ))
 }
 

@@ -58,7 +58,14 @@ pub(super) fn readiness(context: &Context) -> Readiness {
         (_, false, _) => Some(door.err().unwrap_or(DoorError::NotReady).to_string()),
         _ => None,
     };
-    Readiness { ready: reason.is_none(), leaving, shards, led, reason, failing_subscriptions: unheard }
+    Readiness {
+        ready: reason.is_none(),
+        leaving,
+        shards,
+        led,
+        reason,
+        failing_subscriptions: unheard,
+    }
 }
 
 /// Returns the reason if this node cannot reach a majority of the nodes.
@@ -114,8 +121,10 @@ fn without_quorum(door: &Door, leaderless: &[ShardId]) -> Option<String> {
 /// Returns the failing subscriptions on this node.
 fn of_subscriptions(door: &Door) -> Vec<FailingSubscription> {
     let unheard = door.subscriptions().unheard().into_iter();
-    let shown = unheard.map(|one| {
-        FailingSubscription { worker: one.worker.to_string(), subscribe: one.source, reason: one.reason }
+    let shown = unheard.map(|one| FailingSubscription {
+        worker: one.worker.to_string(),
+        subscribe: one.source,
+        reason: one.reason,
     });
     shown.collect()
 }

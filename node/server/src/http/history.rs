@@ -11,7 +11,7 @@ use axum::response::sse::Event;
 use axum::response::{IntoResponse, Response};
 use cluster::limits::PAGE_BYTES_MAX;
 use cluster::record::HistoryRecord;
-use cluster_raft::driver::waiters::Topic;
+use cluster_raft::state_machine::news::Topic;
 use serde::Deserialize;
 use transport::{Address, Incarnation, ShardId};
 

@@ -13,7 +13,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use cluster_raft::Groups;
 use cluster_raft::log::LogStatistics;
-use cluster_raft::memory::MemoryStatistics;
+use cluster_raft::state_machine::memory::MemoryStatistics;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder as Encoder, EncodeMetric, prometheus_text};
 use prometheus_client::metrics::counter::ConstCounter;
@@ -31,7 +31,11 @@ pub(super) async fn show(State(context): State<Context>) -> Response {
     registry.register_collector(Box::new(Scrape(context)));
     let mut text = String::new();
     match prometheus_text::encode(&mut text, &registry) {
-        Ok(()) => ([(header::CONTENT_TYPE, prometheus_text::CONTENT_TYPE)], text).into_response(),
+        Ok(()) => (
+            [(header::CONTENT_TYPE, prometheus_text::CONTENT_TYPE)],
+            text,
+        )
+            .into_response(),
         Err(fmt::Error) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
     }
 }
@@ -110,7 +114,8 @@ fn secret_metrics(out: &mut Encoder<'_>, context: &Context) -> fmt::Result {
     let Some(access) = &context.access else {
         return Ok(());
     };
-    let is_invalid = access.is_refused() || encryption.is_some_and(|encryption| encryption.is_refused());
+    let is_invalid =
+        access.is_refused() || encryption.is_some_and(|encryption| encryption.is_refused());
     metrics! { out;
         gauge troupe_secrets_refused = u64::from(is_invalid),
             "1 if a file in the secrets directory is invalid and its previous version is still in use";

@@ -39,7 +39,7 @@ mod workers;
 
 use std::sync::{Arc, OnceLock};
 
-use cluster_raft::beginning::Beginning;
+use cluster_raft::node::beginning::Beginning;
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, watch};
 

@@ -62,7 +62,9 @@ pub(super) fn document(namespace: &[Operation], cluster: &[Operation]) -> Value 
 
 impl Operation {
     fn object(&self, path: &str, suffix: &str, schemas: &mut Map<String, Value>) -> Value {
-        let names = path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'));
+        let names = path
+            .split('/')
+            .filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'));
         let object = json!({
             "operationId": format!("{}{suffix}", self.id),
             "tags": [self.tag],
@@ -111,10 +113,16 @@ fn path_parameter(name: &str) -> Value {
         "call" => ("string", Some("The `id` of one of the instance's `calls`.")),
         "query" => ("string", Some("A name in the worker's `query` option.")),
         "answer" => ("string", Some("The last segment of the webhook address.")),
-        "when" => ("string", Some("A step (`41` or `-3`), `@` and a time in milliseconds, or a message id.")),
+        "when" => (
+            "string",
+            Some("A step (`41` or `-3`), `@` and a time in milliseconds, or a message id."),
+        ),
         "node" => ("string", Some("The name or id of the node.")),
         "shard" => ("integer", Some("The number of the shard.")),
-        "number" => ("integer", Some("The number of the dead letter in its shard.")),
+        "number" => (
+            "integer",
+            Some("The number of the dead letter in its shard."),
+        ),
         _ => ("string", None),
     };
     json!({ "name": name, "in": "path", "required": true, "description": description, "schema": { "type": kind } })

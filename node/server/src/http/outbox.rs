@@ -10,7 +10,7 @@ use axum::http::HeaderMap;
 use axum::response::sse::Event;
 use axum::response::{IntoResponse, Response};
 use cluster::query::OutputPage;
-use cluster_raft::driver::waiters::Topic;
+use cluster_raft::state_machine::news::Topic;
 use serde::Deserialize;
 use transport::{Address, Incarnation, ShardId};
 

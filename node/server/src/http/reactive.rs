@@ -12,7 +12,7 @@ use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::sse::Event;
 use axum::response::{IntoResponse, Response};
-use cluster_raft::driver::waiters::Topic;
+use cluster_raft::state_machine::news::Topic;
 use serde::Deserialize;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;

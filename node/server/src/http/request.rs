@@ -15,7 +15,7 @@ use axum::http::{HeaderMap, HeaderName};
 use bytes::{Bytes, BytesMut};
 use cluster::codes;
 use cluster::outcome::Refusal;
-use cluster_raft::http::charset;
+use cluster_raft::ports::http::charset;
 use futures::StreamExt;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;

@@ -7,9 +7,10 @@ use std::sync::LazyLock;
 use std::time::Instant;
 
 use api::{
-    BackfillRequest, DeadLetterFilter, DeployRequest, FailCallRequest, ForkRequest, HistoryPage, JsonText, MessageView,
-    MigrateRequest, MomentRequest, OutboxPage, QueryRequest, QuotaLimits, ReactiveEvent, ReactiveView, RebalanceRequest,
-    RecordRequest, RecoverRequest, SemanticsRequest, StartRequest, TransferRequest,
+    BackfillRequest, DeadLetterFilter, DeployRequest, FailCallRequest, ForkRequest, HistoryPage,
+    JsonText, MessageView, MigrateRequest, MomentRequest, OutboxPage, QueryRequest, QuotaLimits,
+    ReactiveEvent, ReactiveView, RebalanceRequest, RecordRequest, RecoverRequest, SemanticsRequest,
+    StartRequest, TransferRequest,
 };
 use axum::extract::Request;
 use axum::http::header;
@@ -19,14 +20,14 @@ use axum::routing::MethodRouter;
 use axum::{Extension, Router};
 
 use super::openapi::describe::{
-    Recording, also, binary, body, component, idempotent, message, optional_body, returns, signature, status, streams,
-    text, traced,
+    Recording, also, binary, body, component, idempotent, message, optional_body, returns,
+    signature, status, streams, text, traced,
 };
 use super::openapi::{self, Operation};
 use super::{
-    Context, answers, backup, browsers, calls, cluster, dead_letters, forks, gate, health, history, instances, lists,
-    messages, metrics, outbox, past, problems, programs, queried, queries, quotas, reactive, recovery, schedules,
-    services, steps, stories, workers,
+    Context, answers, backup, browsers, calls, cluster, dead_letters, forks, gate, health, history,
+    instances, lists, messages, metrics, outbox, past, problems, programs, queried, queries,
+    quotas, reactive, recovery, schedules, services, steps, stories, workers,
 };
 use crate::access::Need;
 
@@ -266,12 +267,24 @@ pub(super) fn router(context: Context) -> Router {
 }
 
 /// Wraps each route in its permission check and its latency metric.
-fn mount(context: &Context, prefix: &'static str, routes: impl IntoIterator<Item = Route>) -> Router<Context> {
+fn mount(
+    context: &Context,
+    prefix: &'static str,
+    routes: impl IntoIterator<Item = Route>,
+) -> Router<Context> {
     let mut router = Router::new();
-    for (Operation { method, path, need, .. }, handler) in routes {
+    for (
+        Operation {
+            method, path, need, ..
+        },
+        handler,
+    ) in routes
+    {
         let latency = context.request_latencies.route(method, prefix, path);
         let handler = match context.access {
-            Some(_) => handler.layer(from_fn(move |request, next| gate::check(need, request, next))),
+            Some(_) => handler.layer(from_fn(move |request, next| {
+                gate::check(need, request, next)
+            })),
             None => handler,
         };
         let measure = move |request: Request, next: Next| {
@@ -293,12 +306,19 @@ fn operations(routes: impl IntoIterator<Item = Route>) -> Vec<Operation> {
 }
 
 fn specification() -> serde_json::Value {
-    openapi::document(&operations(namespace_routes()), &operations(cluster_routes()))
+    openapi::document(
+        &operations(namespace_routes()),
+        &operations(cluster_routes()),
+    )
 }
 
 async fn document() -> Response {
     static DOCUMENT: LazyLock<String> = LazyLock::new(|| format!("{:#}", specification()));
-    ([(header::CONTENT_TYPE, "application/json")], DOCUMENT.as_str()).into_response()
+    (
+        [(header::CONTENT_TYPE, "application/json")],
+        DOCUMENT.as_str(),
+    )
+        .into_response()
 }
 
 #[cfg(test)]

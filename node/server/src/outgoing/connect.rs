@@ -6,7 +6,7 @@
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 
-use cluster_raft::http::HttpError;
+use cluster_raft::ports::http::HttpError;
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -85,23 +85,27 @@ pub(super) async fn open(
         .trim_end_matches(']')
         .to_owned();
     let connect = async {
-    // Resolve once and connect to the checked addresses, which prevents DNS rebinding.
-    let found = tokio::net::lookup_host((name.as_str(), port)).await;
-    let found: Vec<SocketAddr> = found.map_err(|error| failed(&error))?.collect();
-    let allowed = found.iter().copied();
-    let allowed: Vec<SocketAddr> = allowed.filter(|at| addresses.have(at.ip())).collect();
-    if allowed.is_empty() && !found.is_empty() {
-        return Err(HttpError::PrivateAddress {
-            host: host.to_owned(),
-        });
-    }
-    let stream = TcpStream::connect(allowed.as_slice())
-        .await
-        .map_err(|error| failed(&error))?;
-    stream.set_nodelay(true).map_err(|error| failed(&error))?;
+        // Resolve once and connect to the checked addresses, which prevents DNS rebinding.
+        let found = tokio::net::lookup_host((name.as_str(), port)).await;
+        let found: Vec<SocketAddr> = found.map_err(|error| failed(&error))?.collect();
+        let allowed = found.iter().copied();
+        let allowed: Vec<SocketAddr> = allowed.filter(|at| addresses.have(at.ip())).collect();
+        if allowed.is_empty() && !found.is_empty() {
+            return Err(HttpError::PrivateAddress {
+                host: host.to_owned(),
+            });
+        }
+        let stream = TcpStream::connect(allowed.as_slice())
+            .await
+            .map_err(|error| failed(&error))?;
+        stream.set_nodelay(true).map_err(|error| failed(&error))?;
         Ok(stream)
     };
-    let span = operation!("connect", server.address = host, server.port = i64::from(port));
+    let span = operation!(
+        "connect",
+        server.address = host,
+        server.port = i64::from(port)
+    );
     let stream = traced(child_of(parent, span), connect).await?;
     if url.scheme() == "http" {
         return Ok(Connection::Plain(TokioIo::new(stream)));

@@ -11,7 +11,7 @@ mod secrets;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use cluster_raft::http::{HttpClient, HttpError, HttpRequest, HttpResponse};
+use cluster_raft::ports::http::{HttpClient, HttpError, HttpRequest, HttpResponse};
 use futures::future::BoxFuture;
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;

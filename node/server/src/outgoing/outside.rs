@@ -4,8 +4,8 @@
 
 use std::sync::Arc;
 
-use cluster_raft::http::{HttpError, SecretHeader};
-use cluster_raft::reach::Reach;
+use cluster_raft::ports::http::{HttpError, SecretHeader};
+use cluster_raft::ports::reach::Reach;
 use hyper::header::HeaderValue;
 use transport::{Namespace, Subject};
 use url::Url;

@@ -4,7 +4,7 @@
 //! the request. Headers that may carry credentials are not sent to another origin.
 
 use bytes::Bytes;
-use cluster_raft::http::{HttpError, HttpRequest};
+use cluster_raft::ports::http::{HttpError, HttpRequest};
 use hyper::body::Incoming;
 use hyper::header::{HeaderName, HeaderValue};
 use hyper::{Method, Response, StatusCode};

@@ -1,7 +1,7 @@
 //! Redacts secrets that a response echoes, so that they never enter state, history or logs.
 
 use bytes::Bytes;
-use cluster_raft::http::HttpResponse;
+use cluster_raft::ports::http::HttpResponse;
 
 /// The replacement for a secret.
 const HIDDEN: &str = "[secret]";

@@ -17,7 +17,7 @@ use tokio_rustls::rustls::pki_types::PrivateKeyDer;
 use tokio_rustls::rustls::{RootCertStore, ServerConfig};
 use transport::Namespace;
 
-use cluster_raft::http::SecretHeader;
+use cluster_raft::ports::http::SecretHeader;
 
 use super::*;
 use crate::access::{Access, AllowList};

@@ -51,7 +51,11 @@ impl Endpoint {
             Some("http/protobuf" | "http/json") => Some(true),
             Some(other) => bail!("unknown OTLP protocol `{other}`; expected grpc or http/protobuf"),
         };
-        let default_port = if wants_http == Some(true) { HTTP_PORT } else { GRPC_PORT };
+        let default_port = if wants_http == Some(true) {
+            HTTP_PORT
+        } else {
+            GRPC_PORT
+        };
         let mut url = parse(&address, default_port)?;
         let has_path = url.path().ends_with(HTTP_PATH);
         let is_http = wants_http.unwrap_or(has_path || url.port() == Some(HTTP_PORT));
@@ -62,8 +66,14 @@ impl Endpoint {
             url.set_path(&format!("{}{HTTP_PATH}", url.path().trim_end_matches('/')));
         }
         let timeout_ms = option("TIMEOUT").and_then(|ms| ms.parse().ok());
-        let timeout = timeout_ms.filter(|ms| *ms > 0).map_or(DEFAULT_TIMEOUT, Duration::from_millis);
-        Ok(Some(Endpoint { url, is_http, timeout }))
+        let timeout = timeout_ms
+            .filter(|ms| *ms > 0)
+            .map_or(DEFAULT_TIMEOUT, Duration::from_millis);
+        Ok(Some(Endpoint {
+            url,
+            is_http,
+            timeout,
+        }))
     }
 }
 
@@ -89,9 +99,12 @@ mod tests {
     /// Resolves with `NAME=value` variables, whose names omit `OTEL_` or `OTEL_EXPORTER_OTLP_`.
     fn resolve(setting: Option<&str>, variables: &str) -> String {
         let variable = |name: &str| {
-            let name = name.trim_start_matches("OTEL_").trim_start_matches("EXPORTER_OTLP_");
+            let name = name
+                .trim_start_matches("OTEL_")
+                .trim_start_matches("EXPORTER_OTLP_");
             let mut set = variables.split(' ').filter_map(|pair| pair.split_once('='));
-            set.find(|pair| pair.0 == name).map(|pair| pair.1.to_owned())
+            set.find(|pair| pair.0 == name)
+                .map(|pair| pair.1.to_owned())
         };
         match Endpoint::resolve(setting, &variable) {
             Ok(Some(to)) if to.is_http => format!("POST {}", to.url),
@@ -112,7 +125,10 @@ mod tests {
             ("http://gateway", "http://gateway/"),
             ("https://traces.example", "https://traces.example/"),
             ("jaeger:4318", "POST http://jaeger:4318/v1/traces"),
-            ("https://a.example/v1/traces", "POST https://a.example/v1/traces"),
+            (
+                "https://a.example/v1/traces",
+                "POST https://a.example/v1/traces",
+            ),
         ] {
             assert_eq!(resolve(Some(setting), "ENDPOINT=ignored"), expected);
         }
@@ -126,10 +142,22 @@ mod tests {
             ("ENDPOINT=a TRACES_ENDPOINT=b", "http://b:4317/"),
             ("ENDPOINT=a SDK_DISABLED=TRUE", "off"),
             ("ENDPOINT=a TRACES_EXPORTER=none", "off"),
-            ("ENDPOINT=a PROTOCOL=http/protobuf", "POST http://a:4318/v1/traces"),
-            ("ENDPOINT=http://a/x/ PROTOCOL=http/protobuf", "POST http://a/x/v1/traces"),
-            ("TRACES_ENDPOINT=http://a/x PROTOCOL=http/protobuf", "POST http://a/x"),
-            ("ENDPOINT=a:4318 PROTOCOL=http/protobuf TRACES_PROTOCOL=grpc", "http://a:4318/"),
+            (
+                "ENDPOINT=a PROTOCOL=http/protobuf",
+                "POST http://a:4318/v1/traces",
+            ),
+            (
+                "ENDPOINT=http://a/x/ PROTOCOL=http/protobuf",
+                "POST http://a/x/v1/traces",
+            ),
+            (
+                "TRACES_ENDPOINT=http://a/x PROTOCOL=http/protobuf",
+                "POST http://a/x",
+            ),
+            (
+                "ENDPOINT=a:4318 PROTOCOL=http/protobuf TRACES_PROTOCOL=grpc",
+                "http://a:4318/",
+            ),
         ] {
             assert_eq!(resolve(None, variables), expected, "{variables}");
         }
@@ -139,7 +167,10 @@ mod tests {
     #[test]
     fn an_invalid_address_is_rejected_with_the_valid_forms() {
         for setting in ["", "ftp://jaeger", "http://", "jaeger:port", "a b"] {
-            assert!(resolve(Some(setting), "").contains("https://HOST:4317"), "{setting}");
+            assert!(
+                resolve(Some(setting), "").contains("https://HOST:4317"),
+                "{setting}"
+            );
         }
     }
 }

@@ -59,7 +59,13 @@ impl OtlpSink {
         let (queue, items) = Queue::new();
         let (resource, identified) = watch::channel(None);
         let counts = Arc::clone(&queue.counts);
-        tokio::spawn(export(exporter, endpoint.timeout, identified, items, counts));
+        tokio::spawn(export(
+            exporter,
+            endpoint.timeout,
+            identified,
+            items,
+            counts,
+        ));
         operations::export_to(queue.clone());
         Ok(OtlpSink {
             queue,
@@ -108,7 +114,9 @@ impl SpanSink for OtlpSink {
             .continues_trace()
             .then(|| Context::new().with_remote_span_context(span_context(trace)));
         let id = TraceId::from_bytes(trace.trace_id);
-        let result = self.sampler.should_sample(parent.as_ref(), id, "", &SpanKind::Server, &[], &[]);
+        let result =
+            self.sampler
+                .should_sample(parent.as_ref(), id, "", &SpanKind::Server, &[], &[]);
         result.decision == SamplingDecision::RecordAndSample
     }
 

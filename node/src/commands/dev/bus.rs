@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use cluster_raft::network::Buses;
+use cluster_raft::rpc::Buses;
 use server::composition::embedded_buses;
 use server::config::{Config, EMBEDDED};
 use transport::{ClusterName, Subjects, SubscribeOptions};

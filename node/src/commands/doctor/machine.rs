@@ -6,7 +6,7 @@ use std::net::{TcpListener, TcpStream, ToSocketAddrs};
 use std::path::Path;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use cluster_raft::disk::{Disk, FileDisk};
+use cluster_raft::ports::disk::{Disk, FileDisk};
 use rustix::process::{Resource, getrlimit};
 use server::composition::BUS_BYTES_MIN;
 use server::config::{Config, EMBEDDED};

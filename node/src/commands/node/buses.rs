@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use anyhow::{Context, ensure};
-use cluster_raft::network::Buses;
+use cluster_raft::rpc::Buses;
 use server::composition::embedded_buses;
 use server::config::{Config, EMBEDDED};
 use server::secrets;

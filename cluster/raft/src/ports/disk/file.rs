@@ -7,7 +7,11 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use prometheus_client::metrics::histogram::Histogram;
+
 use super::{Disk, DiskFile, Fill};
+use crate::latencies::seconds;
+use crate::ports::{Clock, SystemClock};
 
 /// The write size for zero-filling. The page cache keeps each write as one folio, and a later small write costs time in
 /// proportion to the folio's size: with 1 MiB, flushing 2.4 KiB took up to 70% more CPU.
@@ -22,6 +26,7 @@ pub struct FileDisk {
     folder: PathBuf,
     /// The open directory, for `fsync`.
     directory: File,
+    flushes: Option<Histogram>,
 }
 
 impl FileDisk {
@@ -38,7 +43,15 @@ impl FileDisk {
         Ok(Self {
             folder: folder.to_path_buf(),
             directory,
+            flushes: None,
         })
+    }
+
+    /// Records the duration of every flush of a file in `histogram`.
+    #[must_use]
+    pub fn with_flush_histogram(mut self, histogram: Histogram) -> Self {
+        self.flushes = Some(histogram);
+        self
     }
 
     fn fill(file: &File, length_bytes: u64, fill: Fill) -> io::Result<()> {
@@ -100,7 +113,8 @@ impl Disk for FileDisk {
             let _ = std::fs::remove_file(&path);
             return Err(error);
         }
-        Ok(Arc::new(RealFile { file }))
+        let flushes = self.flushes.clone();
+        Ok(Arc::new(RealFile { file, flushes }))
     }
 
     fn open(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
@@ -108,7 +122,8 @@ impl Disk for FileDisk {
             .read(true)
             .write(true)
             .open(self.folder.join(name))?;
-        Ok(Arc::new(RealFile { file }))
+        let flushes = self.flushes.clone();
+        Ok(Arc::new(RealFile { file, flushes }))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
@@ -143,6 +158,7 @@ impl Disk for FileDisk {
 
 struct RealFile {
     file: File,
+    flushes: Option<Histogram>,
 }
 
 impl DiskFile for RealFile {
@@ -155,7 +171,12 @@ impl DiskFile for RealFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.file.sync_data()
+        let start = SystemClock.monotonic_nanos();
+        self.file.sync_data()?;
+        if let Some(flushes) = &self.flushes {
+            flushes.observe(seconds(SystemClock.monotonic_nanos().saturating_sub(start)));
+        }
+        Ok(())
     }
 
     fn length_bytes(&self) -> io::Result<u64> {

@@ -192,4 +192,3 @@ pub(super) fn is_safe(url: &str) -> bool {
     };
     url::Url::parse(url).is_ok_and(|url| url.scheme() == "https" || local(&url))
 }
-

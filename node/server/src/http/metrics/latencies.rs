@@ -26,10 +26,18 @@ impl Default for RequestLatencies {
 }
 
 impl RequestLatencies {
-    pub(in crate::http) fn route(&self, method: &str, prefix: &str, path: &str) -> Arc<RouteLatency> {
+    pub(in crate::http) fn route(
+        &self,
+        method: &str,
+        prefix: &str,
+        path: &str,
+    ) -> Arc<RouteLatency> {
         Arc::new(RouteLatency {
             family: self.0.clone(),
-            labels: [("method", method.to_uppercase()), ("route", format!("{prefix}{path}"))],
+            labels: [
+                ("method", method.to_uppercase()),
+                ("route", format!("{prefix}{path}")),
+            ],
             histogram: OnceLock::new(),
         })
     }
@@ -43,22 +51,44 @@ impl RequestLatencies {
 impl RouteLatency {
     pub(in crate::http) fn observe(&self, elapsed: Duration) {
         let create = || self.family.get_or_create_owned(&self.labels);
-        self.histogram.get_or_init(create).observe(elapsed.as_secs_f64());
+        self.histogram
+            .get_or_init(create)
+            .observe(elapsed.as_secs_f64());
     }
 }
 
 /// Encodes the histograms of the raft groups.
 pub(super) fn encode(out: &mut DescriptorEncoder<'_>, latencies: &Latencies) -> fmt::Result {
     let help = "Time from proposing a log entry until it is committed and applied";
-    metric(out, "troupe_commit_duration_seconds", help, &latencies.commits)?;
+    metric(
+        out,
+        "troupe_commit_duration_seconds",
+        help,
+        &latencies.commits,
+    )?;
     let help = "Time to flush the log to disk";
-    metric(out, "troupe_log_flush_duration_seconds", help, &latencies.flushes)?;
+    metric(
+        out,
+        "troupe_log_flush_duration_seconds",
+        help,
+        &latencies.flushes,
+    )?;
     let help = "Share of a turn in the time to apply its log entry";
     metric(out, "troupe_turn_duration_seconds", help, &latencies.turns)?;
     let help = "Duration of one attempt of a service request";
-    metric(out, "troupe_service_call_duration_seconds", help, &latencies.service_calls)
+    metric(
+        out,
+        "troupe_service_call_duration_seconds",
+        help,
+        &latencies.service_calls,
+    )
 }
 
-fn metric(out: &mut DescriptorEncoder<'_>, name: &str, help: &str, metric: &dyn EncodeMetric) -> fmt::Result {
+fn metric(
+    out: &mut DescriptorEncoder<'_>,
+    name: &str,
+    help: &str,
+    metric: &dyn EncodeMetric,
+) -> fmt::Result {
     metric.encode(out.encode_descriptor(name, help, None, metric.metric_type())?)
 }

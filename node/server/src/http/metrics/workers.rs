@@ -5,17 +5,15 @@ use std::fmt;
 use cluster_raft::Groups;
 use cluster_raft::state_machine::activity::WorkerActivity;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
+use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
-use prometheus_client::metrics::MetricType;
 
 /// The name (without `_total`), help text and value of a per-worker counter.
 type Counter = (&'static str, &'static str, fn(&WorkerActivity) -> u64);
 
 const COUNTERS: [Counter; 6] = [
-    ("troupe_worker_turns", "Turns executed", |all| {
-        all.turns
-    }),
+    ("troupe_worker_turns", "Turns executed", |all| all.turns),
     (
         "troupe_worker_failures",
         "Turns that failed or were reverted",
@@ -54,7 +52,8 @@ pub(super) fn encode(out: &mut DescriptorEncoder<'_>, groups: &Groups) -> fmt::R
         }
     }
     let help = "Ended runs by status";
-    let mut family = out.encode_descriptor("troupe_worker_runs", help, None, MetricType::Counter)?;
+    let mut family =
+        out.encode_descriptor("troupe_worker_runs", help, None, MetricType::Counter)?;
     for (namespace, name, counts) in &activity {
         for (status, count) in [
             ("completed", counts.completed),
@@ -62,21 +61,31 @@ pub(super) fn encode(out: &mut DescriptorEncoder<'_>, groups: &Groups) -> fmt::R
             ("killed", counts.killed),
             ("cancelled", counts.cancelled),
         ] {
-            let labels = [("namespace", namespace.as_str()), ("worker", name), ("status", status)];
+            let labels = [
+                ("namespace", namespace.as_str()),
+                ("worker", name),
+                ("status", status),
+            ];
             ConstCounter::new(count).encode(family.encode_family(&labels)?)?;
         }
     }
     let (metric, help) = ("troupe_worker_mailbox_messages", "Messages in mailboxes");
     let mut family = out.encode_descriptor(metric, help, None, MetricType::Gauge)?;
     for (worker, count) in groups.backlog() {
-        let labels = [("namespace", worker.namespace().as_str()), ("worker", worker.name())];
+        let labels = [
+            ("namespace", worker.namespace().as_str()),
+            ("worker", worker.name()),
+        ];
         ConstGauge::new(count).encode(family.encode_family(&labels)?)?;
     }
     let metric = "troupe_service_waiting_requests";
     let help = "Service requests waiting to be sent or replied to";
     let mut family = out.encode_descriptor(metric, help, None, MetricType::Gauge)?;
     for (service, count) in groups.requests_waiting() {
-        let labels = [("namespace", service.namespace().as_str()), ("service", service.name())];
+        let labels = [
+            ("namespace", service.namespace().as_str()),
+            ("service", service.name()),
+        ];
         ConstGauge::new(count).encode(family.encode_family(&labels)?)?;
     }
     let (metric, help) = ("troupe_instances", "Instances by status");
@@ -84,7 +93,11 @@ pub(super) fn encode(out: &mut DescriptorEncoder<'_>, groups: &Groups) -> fmt::R
     for (worker, counts) in groups.census() {
         let (namespace, name) = (worker.namespace().as_str(), worker.name());
         for (status, count) in counts.all().filter(|(_, count)| *count > 0) {
-            let labels = [("namespace", namespace), ("worker", name), ("status", status.as_str())];
+            let labels = [
+                ("namespace", namespace),
+                ("worker", name),
+                ("status", status.as_str()),
+            ];
             ConstGauge::new(count).encode(family.encode_family(&labels)?)?;
         }
     }

@@ -28,7 +28,8 @@ impl Description<'_> {
         if !self.schemas.contains_key(&*name) {
             let mut all = vec![(name.to_string(), T::schema())];
             T::schemas(&mut all);
-            self.schemas.extend(all.into_iter().map(|(name, schema)| (name, json!(schema))));
+            self.schemas
+                .extend(all.into_iter().map(|(name, schema)| (name, json!(schema))));
         }
         json!({ "$ref": format!("#/components/schemas/{name}") })
     }
@@ -178,7 +179,10 @@ pub(in crate::http) fn traced(description: &mut Description<'_>) {
 }
 
 pub(in crate::http) fn idempotent(description: &mut Description<'_>) {
-    description.header("Idempotency-Key", "Makes retries safe: a key is applied at most once.");
+    description.header(
+        "Idempotency-Key",
+        "Makes retries safe: a key is applied at most once.",
+    );
     traced(description);
 }
 
@@ -188,14 +192,21 @@ pub(in crate::http) fn message(description: &mut Description<'_>) {
     idempotent(description);
     returns::<Accepted>(description);
     also::<202>(description);
-    let either = [description.reference::<Accepted>(), description.reference::<JsonText>()];
+    let either = [
+        description.reference::<Accepted>(),
+        description.reference::<JsonText>(),
+    ];
     description.success("application/json", json!({ "anyOf": either }));
-    description.object["responses"]["200"]["description"] = json!("A receipt, or the reply with `wait=reply`");
+    description.object["responses"]["200"]["description"] =
+        json!("A receipt, or the reply with `wait=reply`");
 }
 
 /// The content of a `NAME.story.json` file.
 #[derive(ToSchema)]
-#[expect(dead_code, reason = "`sandbox` writes the file; clients treat its elements as opaque")]
+#[expect(
+    dead_code,
+    reason = "`sandbox` writes the file; clients treat its elements as opaque"
+)]
 pub(in crate::http) struct Recording {
     /// The version of the format.
     recording: u32,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cluster_raft::http::charset;
+use cluster_raft::ports::http::charset;
 use percent_encoding::percent_decode;
 use vm::Data;
 

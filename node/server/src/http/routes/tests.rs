@@ -24,7 +24,12 @@ fn every_reference_resolves() {
         if let Some(target) = value["$ref"].as_str() {
             assert!(document.pointer(&target[1..]).is_some(), "{target}");
         }
-        open.extend(value.as_object().into_iter().flat_map(|fields| fields.values()));
+        open.extend(
+            value
+                .as_object()
+                .into_iter()
+                .flat_map(|fields| fields.values()),
+        );
         open.extend(value.as_array().into_iter().flatten());
     }
 }
@@ -34,26 +39,44 @@ fn every_operation_is_fully_described() {
     let document = specification();
     let mut ids = BTreeSet::new();
     for (method, path, operation) in operations(&document) {
-        assert!(ids.insert(operation["operationId"].as_str().unwrap()), "{method} {path}");
+        assert!(
+            ids.insert(operation["operationId"].as_str().unwrap()),
+            "{method} {path}"
+        );
         let mut statuses = operation["responses"].as_object().unwrap().keys();
-        assert!(statuses.any(|status| status.starts_with('2')), "{method} {path}");
+        assert!(
+            statuses.any(|status| status.starts_with('2')),
+            "{method} {path}"
+        );
         let parameters = operation["parameters"].as_array().unwrap();
         for parameter in parameters {
-            assert!(parameter["description"].is_string(), "{method} {path}: {parameter}");
+            assert!(
+                parameter["description"].is_string(),
+                "{method} {path}: {parameter}"
+            );
         }
-        let in_path = parameters.iter().filter(|parameter| parameter["in"] == "path");
+        let in_path = parameters
+            .iter()
+            .filter(|parameter| parameter["in"] == "path");
         assert_eq!(in_path.count(), path.matches('{').count(), "{path}");
     }
 }
 
 fn schema_name(part: &Value) -> Option<String> {
     let (media_type, content) = part["content"].as_object()?.iter().next()?;
-    let schema = content["schema"].pointer("/anyOf/0").unwrap_or(&content["schema"]);
-    Some(match schema["$ref"].as_str().and_then(|target| target.rsplit('/').next()) {
-        Some("JsonText" | "Value") => "any JSON".to_owned(),
-        Some(name) => format!("`{name}`"),
-        None => format!("`{media_type}`"),
-    })
+    let schema = content["schema"]
+        .pointer("/anyOf/0")
+        .unwrap_or(&content["schema"]);
+    Some(
+        match schema["$ref"]
+            .as_str()
+            .and_then(|target| target.rsplit('/').next())
+        {
+            Some("JsonText" | "Value") => "any JSON".to_owned(),
+            Some(name) => format!("`{name}`"),
+            None => format!("`{media_type}`"),
+        },
+    )
 }
 
 fn reference(document: &Value) -> String {
@@ -64,9 +87,14 @@ fn reference(document: &Value) -> String {
     for tag in document["tags"].as_array().unwrap() {
         writeln!(page, "\n## {}", text(&tag["name"])).unwrap();
         for (method, path, operation) in all.iter().filter(|one| one.2["tags"][0] == tag["name"]) {
-            let [id, summary, permission] = ["operationId", "summary", "description"].map(|field| text(&operation[field]));
+            let [id, summary, permission] =
+                ["operationId", "summary", "description"].map(|field| text(&operation[field]));
             let method = method.to_uppercase();
-            writeln!(page, "\n### {id}\n\n`{method} {path}`\n\n{summary} {permission}\n").unwrap();
+            writeln!(
+                page,
+                "\n### {id}\n\n`{method} {path}`\n\n{summary} {permission}\n"
+            )
+            .unwrap();
             let parameters = operation["parameters"].as_array().unwrap().iter();
             for parameter in parameters.filter(|parameter| parameter["in"] == "query") {
                 let (name, about) = (text(&parameter["name"]), text(&parameter["description"]));
@@ -75,7 +103,12 @@ fn reference(document: &Value) -> String {
             if let Some(name) = schema_name(&operation["requestBody"]) {
                 writeln!(page, "- Request body: {name}").unwrap();
             }
-            let response = operation["responses"].as_object().unwrap().values().next().unwrap();
+            let response = operation["responses"]
+                .as_object()
+                .unwrap()
+                .values()
+                .next()
+                .unwrap();
             writeln!(page, "- Response: {}", schema_name(response).unwrap()).unwrap();
         }
     }
@@ -92,5 +125,8 @@ fn the_manual_lists_every_route() {
     if std::env::var_os("TROUPE_UPDATE_CASES").is_some() {
         return std::fs::write(path, expected).unwrap();
     }
-    assert!(page == expected, "docs/http-api.md is out of date; run this test with TROUPE_UPDATE_CASES=1");
+    assert!(
+        page == expected,
+        "docs/http-api.md is out of date; run this test with TROUPE_UPDATE_CASES=1"
+    );
 }
