@@ -1,4 +1,4 @@
-//! What a waiting run is in the middle of. The host uses it to decide whether a run is idle, and to find deadlocks.
+//! Summarises the waits of a run, so that the host can decide whether it is idle and detect deadlocks.
 
 use crate::commands::code::ControlCode;
 use crate::commands::instruction::{BlockKind, Instruction};
@@ -8,17 +8,17 @@ use crate::worker::{Branch, Wait, Worker};
 /// A summary of the waits of all branches of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Activity {
-    /// It has work in progress that ends by itself: the wait for a slot of its `limit`, a child, a call with a timeout,
-    /// a delay, a debounce, a retry backoff, or the undos of a saga.
+    /// Whether it has work in progress that ends without a message: a wait for a slot of its `limit`, a child, a call
+    /// with a timeout, a delay, a debounce, a retry backoff, or the undos of a saga.
     pub is_working: bool,
-    /// The timers of delays between the rounds of a `whileLoop`, as in a heartbeat. Such a loop may never end.
+    /// The timers of delays between the iterations of a `whileLoop`, as in a heartbeat. Such a loop may never end.
     pub loop_timers: Vec<u64>,
-    /// What would be left unfinished if the run ended now.
+    /// A description of the work that would be left unfinished if the run ended now.
     pub unfinished: Option<&'static str>,
 }
 
 impl Worker {
-    /// What the run is in the middle of.
+    /// Summarises the waits of the run.
     pub fn activity(&self, program: &Program) -> Activity {
         let mut activity = Activity {
             is_working: self.undoes()
@@ -57,14 +57,14 @@ impl Worker {
         activity
     }
 
-    /// Whether only replies can make the run continue, apart from the timeouts of its calls.
+    /// Returns whether only replies can make the run continue, apart from the timeouts of its calls.
     pub fn waits_only_for_replies(&self) -> bool {
         let waits = self.branches.iter().map(|branch| &branch.wait);
         let mut waits = waits.filter(|wait| wait.is_for_input()).peekable();
         waits.peek().is_some() && waits.all(|wait| matches!(wait, Wait::Reply { .. }))
     }
 
-    /// Whether a branch is in a `delay` that a loop repeats without receiving anything.
+    /// Returns whether a branch is in a `delay` that a loop repeats without receiving anything.
     fn is_loop_delay(&self, code: &ControlCode, branch: &Branch) -> bool {
         let instruction = code.instructions.get(branch.instruction as usize);
         let parent = |branch: &&Branch| self.branches.get(branch.parent? as usize);
@@ -77,7 +77,7 @@ impl Worker {
     }
 }
 
-/// Whether a branch holds a message, and waits for a later one to replace it.
+/// Returns whether a branch holds a message and waits for a later one to replace it.
 fn is_debouncing(code: &ControlCode, branch: &Branch) -> bool {
     let next = code.instructions.get(branch.instruction as usize + 1);
     matches!(next, Some(Instruction::MessageReplace { .. }))

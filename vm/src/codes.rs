@@ -1,14 +1,14 @@
-//! Every error code of the language, each with a one-line title and a page in `docs/errors`.
+//! The error codes of the script language. Each has a title and a page in `docs/errors`.
 //!
-//! `E01xx` syntax and refusals, `E02xx` build stage, `E03xx` script errors of the run stage,
-//! `E04xx` limits, `W0xxx` lints. A code is never used again for another error.
+//! `E01xx` are compile errors, `E02xx` build-stage errors, `E03xx` run-time errors, `E04xx` limits and `W0xxx` lints.
+//! Codes are never reused.
 
 /// A stable code with its title.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ErrorCode {
     /// For example `E0203`.
     pub code: &'static str,
-    /// One line: what is wrong.
+    /// A one-line description.
     pub title: &'static str,
 }
 
@@ -123,7 +123,7 @@ codes! {
 /// The code of the error with which a cancelled run ends.
 pub const CANCELLED: &str = "E-cancelled";
 
-/// The code of the error of a call whose worker gives no reply.
+/// The code of the error for a call whose worker will not reply.
 pub const NO_REPLY: &str = "E-no-reply";
 
 #[cfg(test)]

@@ -1,8 +1,4 @@
-//! What ends the run of a script early, inside the machine and as others see it.
-//!
-//! Before: throws, script errors, limits, refusals of the build stage. After: the turn's outcome,
-//! dead letters, diagnostics. Guarantees: `ScriptError` is plain data with a stable code and a script
-//! stack; a limit can not be caught by a script.
+//! Script errors: [`Trap`] inside the interpreter, and [`ScriptError`] for storage and display.
 
 use serde::{Deserialize, Serialize};
 
@@ -12,25 +8,25 @@ use crate::limits::{Limit, Limits};
 use crate::source::diagnostic::Diagnostic;
 use crate::source::{Sources, Span};
 
-/// An error of a script, as it is stored and shown.
+/// An error of a script, with a stable code and a script stack.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ScriptError {
     /// Stable code, for example `E0301`.
     pub code: String,
-    /// What happened, and where it helps what to do.
+    /// The problem, and possibly how to fix it.
     pub message: String,
     /// Innermost call first.
     pub stack: Vec<StackFrame>,
-    /// The thrown value, where there is one that can be kept.
+    /// The thrown value, if it can be stored.
     pub value: Option<Data>,
 }
 
-/// One line of a script stack.
+/// A frame of a script stack.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StackFrame {
-    /// Name of the function, `(anonymous)` where it has none.
+    /// The name of the function, or `(anonymous)`.
     pub function: String,
-    /// Name of the source.
+    /// The name of the source file.
     pub file: String,
     /// 1-based.
     pub line: u32,
@@ -38,47 +34,47 @@ pub struct StackFrame {
     pub column: u32,
 }
 
-/// Where each open call stood when a trap arose, innermost first.
+/// The function and instruction of each active call, innermost first.
 pub type Places = Vec<(FunctionIndex, u32)>;
 
-/// Why an instruction, a built-in or a call did not end with a value.
+/// An abrupt completion: a thrown value or a fatal error.
 #[derive(Debug)]
 pub struct Trap(pub Box<TrapData>);
 
 /// The content of a trap.
 #[derive(Debug)]
 pub struct TrapData {
-    /// What happened.
+    /// Its kind.
     pub kind: TrapKind,
-    /// Filled by the machine where the trap arises.
+    /// The call stack, which the interpreter fills in when it starts unwinding.
     pub places: Places,
-    /// A code that says more than `E0301`, where a thrown error has one.
+    /// A more specific code than `E0301` for a thrown error.
     pub code: Option<ErrorCode>,
 }
 
 /// The kinds of trap.
 #[derive(Debug)]
 pub enum TrapKind {
-    /// A script can catch it. The machine has what was thrown.
+    /// A thrown value, which the interpreter holds. A script can catch it.
     Throw,
-    /// A script can not catch it: a limit, a misuse.
+    /// An error that a script cannot catch, such as an exceeded limit.
     Fatal {
         /// Stable code.
         code: ErrorCode,
-        /// What happened.
+        /// The problem.
         message: String,
     },
-    /// A refusal of the build stage, with its place and rewrite.
+    /// A build-stage error with a source range and a hint.
     Refused(Box<Diagnostic>),
 }
 
 impl Trap {
-    /// Something was thrown, which the machine has.
+    /// Returns the trap for a thrown value, which the interpreter holds.
     pub fn thrown() -> Trap {
         Trap::new(TrapKind::Throw)
     }
 
-    /// An error that a script can not catch.
+    /// Returns a trap that a script cannot catch.
     pub fn fatal(code: ErrorCode, message: impl Into<String>) -> Trap {
         Trap::new(TrapKind::Fatal {
             code,
@@ -86,12 +82,11 @@ impl Trap {
         })
     }
 
-    /// A limit that was reached.
     pub fn limit(code: ErrorCode, limit: Limit, limits: &Limits) -> Trap {
         Trap::fatal(code, limit.message(limits))
     }
 
-    /// A refusal of the build stage.
+    /// Returns the trap for a build-stage error.
     pub fn refused(diagnostic: Diagnostic) -> Trap {
         Trap::new(TrapKind::Refused(Box::new(diagnostic)))
     }
@@ -106,7 +101,7 @@ impl Trap {
 }
 
 impl ScriptError {
-    /// An error without a stack.
+    /// Creates an error without a stack.
     pub(crate) fn new(code: ErrorCode, message: impl Into<String>) -> ScriptError {
         ScriptError {
             code: code.code.to_owned(),
@@ -116,7 +111,7 @@ impl ScriptError {
         }
     }
 
-    /// A limit that the control level meters.
+    /// Returns the error for a limit that the command interpreter enforces.
     pub(crate) fn limit(limit: Limit, limits: &Limits) -> ScriptError {
         let code = match limit {
             Limit::StateBytes => codes::LIMIT_STATE,
@@ -129,13 +124,13 @@ impl ScriptError {
         ScriptError::new(code, limit.message(limits))
     }
 
-    /// A value that cannot be a key.
+    /// Returns the error for a value that is not a valid instance key.
     pub(crate) fn bad_key(got: &str) -> ScriptError {
         let what = format!("a key has to be a string that is not empty or an integer, got {got}");
         ScriptError::new(codes::BAD_KEY, what)
     }
 
-    /// A worker whose value does not fit its program; a bug or a corrupted store.
+    /// Returns the error for a run that is inconsistent with its program, due to a bug or a corrupt store.
     pub(crate) fn corrupt(what: &str) -> ScriptError {
         ScriptError::new(
             codes::CORRUPT_WORKER,
@@ -143,12 +138,12 @@ impl ScriptError {
         )
     }
 
-    /// An input to a run that is over.
+    /// Returns the error for an input to a run that has ended.
     pub(crate) fn ended() -> ScriptError {
         ScriptError::new(codes::ENDED, "the run has ended: it takes no more inputs")
     }
 
-    /// The end of a run that somebody wanted.
+    /// Returns the error with which a cancelled run ends.
     pub(crate) fn cancelled() -> ScriptError {
         ScriptError {
             code: CANCELLED.to_owned(),
@@ -158,7 +153,7 @@ impl ScriptError {
         }
     }
 
-    /// An input before `Start`.
+    /// Returns the error for an input before `Start`.
     pub(crate) fn not_started() -> ScriptError {
         ScriptError::new(
             codes::NOT_STARTED,
@@ -166,7 +161,7 @@ impl ScriptError {
         )
     }
 
-    /// A message while the worker is in a delay or call.
+    /// Returns the error for a message to a run that is not waiting for one.
     pub(crate) fn keeps_messages() -> ScriptError {
         ScriptError::new(
             codes::NOT_LISTENING,
@@ -174,7 +169,7 @@ impl ScriptError {
         )
     }
 
-    /// What a script sees of it: the value that it failed with or threw, else an object that says what happened.
+    /// Returns the value that a handler receives: the thrown value, or else an object with `message` and `code`.
     pub(crate) fn seen(&self) -> Data {
         let mut properties: Vec<(&str, Data)> = Vec::new();
         let mut message = Data::from(self.message.as_str());
@@ -200,7 +195,7 @@ impl ScriptError {
             .unwrap_or_default()
     }
 
-    /// Adds a place as the outermost frame.
+    /// Adds a source position as the outermost frame.
     pub(crate) fn at(mut self, function: &str, sources: &Sources, span: Span) -> ScriptError {
         self.stack.extend(frame(function, sources, span));
         self

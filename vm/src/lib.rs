@@ -1,9 +1,9 @@
-//! The machine of scripted workers: values, bytecode, built-ins, turns, snapshots, limits.
+//! The virtual machine that runs workers: values, bytecode, built-ins, turns, snapshots and limits.
 //!
-//! Before: a program, which `compiler` makes of scripts. After: a turn's outcome and effects as plain data.
-//! Guarantees: pure and total. The same program, worker and input give the same outcome on every
-//! machine; no script can hang, exhaust memory, overflow the stack or panic a node.
-//! Leaves to others: envelopes, clocks, entropy, I/O, namespaces.
+//! It takes a program from the `compiler` crate and returns the outcome and effects of a turn as plain data. It is
+//! deterministic: the same program, worker state and input give the same outcome on every platform. No script can hang
+//! it, exhaust its memory, overflow its stack or make it panic. The caller, called the *host*, supplies time and
+//! randomness and performs all I/O.
 
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used))]

@@ -1,8 +1,7 @@
-//! All limits of the crate: name, unit, default and reason of each, for turns and for the build stage.
+//! Resource limits for turns and for the build stage, with their units and defaults.
 //!
-//! The machine meters against them, the control level and the snapshot decoder check against them.
-//! An error that comes from a limit names the limit and its setting. Tests shrink them.
-//! Who may change them, and when, is left to the cluster (a logged command) and to the command line.
+//! An error caused by a limit names the setting that changes it. In a cluster, limits change only through a command in
+//! the shard's log.
 
 use serde::{Deserialize, Serialize};
 
@@ -17,7 +16,7 @@ macro_rules! limits {
         pub struct $struct {
             $( $(#[$doc])* pub $field: $type, )*
             $(
-                /// What running the code may use.
+                /// The limits for running the script's top level.
                 pub $other: $other_type,
             )?
         }
@@ -28,34 +27,34 @@ macro_rules! limits {
             }
         }
 
-        /// Names one limit of the struct of the same family.
+        /// Identifies one limit.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum $kind { $( $(#[$doc])* $variant, )* }
 
         impl $kind {
-            /// Every limit of this family, in the order of the file.
+            /// All limits of this kind, in declaration order.
             pub const ALL: &'static [$kind] = &[ $( $kind::$variant, )* ];
 
-            /// The name of the limit, as in the struct.
+            /// Returns the field name of the limit.
             pub fn name(self) -> &'static str { match self { $( $kind::$variant => stringify!($field), )* } }
 
-            /// The setting that changes it.
+            /// Returns the name of the setting that changes it.
             pub fn setting(self) -> &'static str {
                 match self { $( $kind::$variant => concat!($prefix, ".", stringify!($field)), )* }
             }
 
-            /// What is counted.
+            /// Returns a description of the quantity that it limits.
             pub fn unit(self) -> &'static str { match self { $( $kind::$variant => $unit, )* } }
 
-            /// Its value in `limits`.
+            /// Returns its value in `limits`.
             pub fn of(self, limits: &$struct) -> u64 { match self { $( $kind::$variant => u64::from(limits.$field), )* } }
 
-            /// Sets it in `limits`; what is more than it can hold is the most that it can.
+            /// Sets it in `limits`, saturating at the maximum of its type.
             pub fn set(self, limits: &mut $struct, value: u64) {
                 match self { $( $kind::$variant => limits.$field = <$type>::try_from(value).unwrap_or(<$type>::MAX), )* }
             }
 
-            /// The sentence of the error: what was exceeded, by which limit, and the setting to change.
+            /// Returns the error message for exceeding it.
             pub fn message(self, limits: &$struct) -> String {
                 format!(
                     "more than {} {} (limit `{}`, setting `{}`)",
@@ -66,34 +65,34 @@ macro_rules! limits {
     };
 }
 
-/// How many times its default a limit of work can be set to.
+/// The largest factor by which a setting can raise a limit above its default.
 const RAISED_MAX: u64 = 100;
 
-/// Why a limit cannot be set.
+/// An invalid limit setting.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SettingError {
-    /// There is no such limit.
-    #[error("there is no limit `{name}`; there are {known}")]
+    /// No limit has this name.
+    #[error("unknown limit `{name}`; expected one of {known}")]
     Unknown {
-        /// What was named.
+        /// The given name.
         name: String,
-        /// All that there are.
+        /// The valid names.
         known: String,
     },
-    /// Less than one, or more than the machine is made for.
-    #[error("`limits.{name}` can be 1 to {most}, not {value}")]
+    /// The value is zero or above the supported maximum.
+    #[error("`limits.{name}` must be between 1 and {most}, got {value}")]
     Range {
         /// The limit.
         name: &'static str,
-        /// The most that it can be.
+        /// The maximum.
         most: u64,
-        /// What was asked for.
+        /// The given value.
         value: u64,
     },
 }
 
 impl Limit {
-    /// The most that it can be set to. Encodings and the node's own stack are made for some of the defaults.
+    /// Returns the largest allowed value. Limits that protect an encoding or the native stack cannot be raised.
     #[must_use]
     pub fn most(self) -> u64 {
         let usual = self.of(&Limits::default());
@@ -110,10 +109,10 @@ impl Limit {
 }
 
 impl Limits {
-    /// The defaults, but for what is named: `turn_sends` and so on, as errors name it behind `limits.`.
+    /// Returns the defaults with some limits overridden. Names have no `limits.` prefix, as in `turn_sends`.
     ///
     /// # Errors
-    /// A name that is no limit, or a value that the machine is not made for.
+    /// Fails if a name is unknown or a value is out of range.
     pub fn with<'a>(
         settings: impl IntoIterator<Item = (&'a str, u64)>,
     ) -> Result<Limits, SettingError> {
@@ -137,68 +136,68 @@ impl Limits {
 }
 
 limits! {
-    /// What one turn, one value, one message and one worker may use. All replicas of a shard use the same.
+    /// Limits on turns, values, messages and instances. All replicas of a shard use the same values.
     Limits, Limit, prefix "limits";
-    /// Instructions in a turn, of both levels. Bounds the time of a turn: well under a second.
+    /// Instructions per turn, counting both commands and functions. Keeps a turn well under a second.
     turn_instructions: u64, TurnInstructions, 10_000_000, "instructions in one turn";
-    /// Bytes allocated in a turn; nothing is given back before it ends. Bounds the memory of a turn.
+    /// Bytes allocated per turn. Nothing is freed before the turn ends, so this bounds its memory.
     turn_allocated_bytes: u64, TurnAllocatedBytes, 64 << 20, "bytes allocated in one turn";
-    /// Steps of the regular-expression engine in a turn. Bounds backtracking.
+    /// Regular expression steps per turn. Bounds backtracking.
     turn_regex_steps: u64, TurnRegexSteps, 10_000_000, "regular-expression steps in one turn";
-    /// Calls of script functions inside one another.
+    /// Depth of nested script function calls.
     call_depth: u32, CallDepth, 10_000, "nested calls";
-    /// Built-ins that call script functions which call built-ins: these use the node's own stack.
+    /// Depth of nested calls through built-ins, such as callbacks. These use the native stack.
     native_depth: u32, NativeDepth, 100, "nested calls through built-ins";
-    /// Levels of nesting of a value that is kept or sent. At most `data::DEPTH_MAX`. Bounds every recursion over values.
+    /// Nesting depth of a stored or sent value, at most `data::DEPTH_MAX`. Bounds all recursion over values.
     value_depth: u16, ValueDepth, 128, "levels of nesting in one value";
-    /// Bytes of a value that is kept or sent, counted as a tree.
+    /// Size of a stored or sent value. A shared part counts each time it occurs.
     value_bytes: u32, ValueBytes, 16 << 20, "bytes in one value";
-    /// Bytes of all state of one worker. State is in memory and in every snapshot.
+    /// Total size of an instance's state, which is held in memory and written to every snapshot.
     state_bytes: u64, StateBytes, 16 << 20, "bytes of state in one worker";
-    /// Bytes of one message after normalisation. Larger things belong in an object store.
+    /// Size of a message after normalisation. Larger payloads belong in an object store.
     message_bytes: u64, MessageBytes, 8 << 20, "bytes in one message";
-    /// Messages, spawns and kills in one turn. One turn is one log entry's worth of effects.
+    /// Messages, spawns and kills per turn. Bounds the effects of one turn.
     turn_sends: u64, TurnSends, 10_000, "messages, spawns and kills in one turn";
-    /// Messages that wait for one worker. Counted by whoever holds the mailbox.
+    /// Queued messages per instance. The host enforces this limit.
     mailbox_messages: u64, MailboxMessages, 100_000, "messages waiting for one worker";
-    /// Bytes of a program. A program travels whole and is held by every replica that runs it.
+    /// Size of a program, which is transferred whole and held by every replica that runs it.
     program_bytes: u64, ProgramBytes, 8 << 20, "bytes in one program";
-    /// Sources that one reactive function reads at a time. Each is a subscription, and looked up in each of its turns.
+    /// Sources that a reactive function reads at once. Each is a subscription and is looked up in every turn.
     reactive_sources: u32, ReactiveSources, 1_000, "sources of one reactive function";
     /// Bytes of console output that a turn may add to history.
     turn_console_bytes: u64, TurnConsoleBytes, 64 << 10, "bytes of console output in one turn";
 }
 
 limits! {
-    /// What compiling and the build stage of one module may use.
+    /// Limits on compiling a program and running its build stage.
     BuildLimits, BuildLimit, prefix "build", also run: Limits;
-    /// Bytes of source of one module.
+    /// Source size of one module.
     source_bytes: u32, SourceBytes, 1 << 20, "bytes of source in one module";
-    /// Files of one program: the entry and what it imports.
+    /// Files in a program: the entry module and its imports.
     modules: u32, Modules, 256, "modules in one program";
-    /// Bytes of source of all files of one program. They travel with it.
+    /// Total source size of a program, which includes its sources.
     all_source_bytes: u64, AllSourceBytes, 4 << 20, "bytes of source in all modules of one program";
-    /// Levels of brackets and operators inside one another: the parser uses the node's own stack.
+    /// Nesting depth of brackets and operators. The parser recurses on the native stack.
     nesting_depth: u32, NestingDepth, 200, "levels of nesting in the source";
-    /// Functions of one program.
+    /// Functions in a program.
     functions: u32, Functions, 20_000, "functions in one program";
-    /// Instructions of all functions of one program.
+    /// Instructions in all functions of a program.
     program_instructions: u32, ProgramInstructions, 1 << 20, "instructions in one program";
-    /// Nesting of commands in one worker.
+    /// Nesting depth of commands in a worker.
     command_depth: u32, CommandDepth, 150, "levels of nested commands";
-    /// Commands of all workers of one module, after expansion.
+    /// Commands in all workers of a module, after expansion.
     commands: u32, Commands, 100_000, "commands in one module";
-    /// Bytes of the compiled program.
+    /// Size of the compiled program.
     program_bytes: u64, ProgramBytes, 8 << 20, "bytes in one compiled program";
 }
 
 /// The longest delay: 100 years of 365.25 days, in milliseconds.
 pub const DELAY_MAX_MS: f64 = 100.0 * 365.25 * 24.0 * 3600.0 * 1000.0;
 
-/// Units of the pattern of one regular expression: its program takes a hundred times as much.
+/// The maximum length of a regular expression, in UTF-16 units. Its compiled form is about 100 times larger.
 pub const PATTERN_UNITS_MAX: usize = 32 << 10;
 
-/// Groups and classes inside one another in a pattern: its parser uses the node's own stack.
+/// The maximum nesting depth of groups and classes in a pattern. The parser recurses on the native stack.
 pub const PATTERN_DEPTH_MAX: usize = 50;
 
 #[cfg(test)]

@@ -1,6 +1,4 @@
-//! `Boolean`: the conversion and its methods.
-//!
-//! Before: the machine. Guarantees: as ECMAScript; a build-stage value is refused by the machine.
+//! The `Boolean` function and its methods.
 
 use super::support::{argument, natives};
 use crate::data::value::Value;

@@ -1,7 +1,6 @@
-//! `structuredClone`: a deep copy that a script may change.
+//! `structuredClone`, which returns a mutable deep copy.
 //!
-//! Before: the machine. Guarantees: cycles and shared parts stay what they are; nothing recurses
-//! over values of the heap; functions are an error.
+//! It preserves cycles and shared references, and uses a work list instead of recursion. Functions cannot be cloned.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +22,7 @@ pub(super) static FAMILY: Family = Family {
     constants: &[],
 };
 
-/// Copies that are made, and those that are still to be filled.
+/// The copies made so far, and those that still have to be filled.
 #[derive(Default)]
 struct Cloner<'p> {
     made: BTreeMap<MapKey, Value<'p>>,
@@ -45,7 +44,7 @@ fn structured_clone<'p>(
 }
 
 impl<'p> Cloner<'p> {
-    /// The copy of a value; an object or array is filled later.
+    /// Returns the copy of a value. An object or array starts empty and is filled later.
     fn copy(&mut self, machine: &mut Machine<'p>, value: &Value<'p>) -> Result<Value<'p>, Trap> {
         machine.spend(1)?;
         match value {
@@ -103,7 +102,7 @@ impl<'p> Cloner<'p> {
         }
     }
 
-    /// What a match holds besides its items.
+    /// Copies the named properties of a match array.
     fn fill_named(
         &mut self,
         machine: &mut Machine<'p>,
@@ -140,7 +139,7 @@ impl<'p> Cloner<'p> {
         let count = object.properties.len();
         let keep: fn(&Text) -> bool = match object.kind {
             ObjectKind::Plain => |_| true,
-            // The others keep what belongs to their kind, as the standard says.
+            // As the standard requires, other kinds keep only their built-in properties.
             ObjectKind::Error(_) => |key| *key == *"message" || *key == *"cause",
             _ => |_| false,
         };
@@ -193,7 +192,7 @@ impl<'p> Cloner<'p> {
     }
 }
 
-/// The kind of an object, without its entries.
+/// Returns the kind of an object, with a map or set emptied.
 fn empty_kind<'p>(machine: &Machine<'p>, id: ObjectId) -> ObjectKind<'p> {
     match &machine.heap.object(id).kind {
         ObjectKind::Plain => ObjectKind::Plain,

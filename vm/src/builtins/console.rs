@@ -1,7 +1,6 @@
 //! `console.log` and `uuid`.
 //!
-//! Before: the machine. After: the host, which puts lines into history and trace, and has chance.
-//! Guarantees: a text is written as it is, everything else as JSON where it has one.
+//! `console.log` writes primitives, errors, functions and addresses as strings, and other values as JSON.
 
 use super::json::to_json;
 use super::support::natives;
@@ -48,7 +47,7 @@ fn shown<'p>(machine: &mut Machine<'p>, value: &Value<'p>) -> Result<String, Tra
         match to_json(machine, value) {
             Ok(Value::Text(json)) => return Ok(json.to_string_lossy()),
             Ok(_) => {}
-            // A cycle, or a `toJSON` that throws: said in a few words. Limits end the turn.
+            // Describe the value if it has a cycle or its `toJSON` throws. Limit errors still end the turn.
             Err(trap) if matches!(trap.0.kind, TrapKind::Throw) => {
                 return Ok(machine.describe(value));
             }
@@ -58,7 +57,7 @@ fn shown<'p>(machine: &mut Machine<'p>, value: &Value<'p>) -> Result<String, Tra
     machine.to_text(value).map(|text| text.to_string_lossy())
 }
 
-/// A version 4 UUID from the host's chance.
+/// Returns a version 4 UUID from the host's random generator.
 fn uuid<'p>(machine: &mut Machine<'p>, _: &Value<'p>, _: &[Value<'p>]) -> Result<Value<'p>, Trap> {
     let high = (machine.host.random_bits()? & !0xF000) | 0x4000;
     let low = (machine.host.random_bits()? & !(0b11 << 62)) | (0b10 << 62);

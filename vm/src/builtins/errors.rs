@@ -1,7 +1,6 @@
-//! `Error` and its kinds, with and without `new`.
+//! The error constructors, with and without `new`.
 //!
-//! Before: the machine. Guarantees: an error has its own `message` and `cause` where they were given;
-//! where it arose is in the script stack of the trap, not in the value.
+//! An error object has no `stack` property; the trap that throws it carries the stack.
 
 use super::support::{argument, natives, to_string};
 use crate::data::value::Value;

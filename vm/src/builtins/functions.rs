@@ -1,7 +1,6 @@
-//! Methods of functions and of iterators.
+//! Methods of functions and iterators.
 //!
-//! Before: the machine. Guarantees: `call` and `apply` pass a receiver to built-ins; script
-//! functions have no `this` and get the arguments alone.
+//! `call` and `apply` pass the receiver only to built-ins, because script functions have no `this`.
 
 use super::support::{argument, natives, to_string};
 use crate::data::PropertyTable;

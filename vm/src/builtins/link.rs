@@ -1,7 +1,4 @@
-//! What the tables of a code mean in this binary.
-//!
-//! Before: verified code. After: the machine. Guarantees: a built-in that this binary does not have is an error here, not
-//! when it is called.
+//! Links verified code against this binary's built-ins, so that a missing built-in is an error at load time.
 
 use super::{NATIVES, TAKES_PROTOTYPE, math};
 use crate::bytecode::Code;
@@ -10,7 +7,7 @@ use crate::bytecode::verify;
 use crate::data::{FunctionIndex, Guess};
 
 impl Code {
-    /// Whether keys differ and are no indices: then an object has them in their order.
+    /// Returns whether keys are distinct and not array indices, so that an object keeps them in this order.
     fn is_plain(&self, keys: &[u32]) -> bool {
         let name = |key: &u32| self.keys.get(*key as usize);
         let differs = |at: usize| !keys[..at].iter().any(|key| name(key) == name(&keys[at]));
@@ -18,9 +15,8 @@ impl Code {
         (0..keys.len()).all(differs) && keys.iter().all(is_name)
     }
 
-    /// Looks up the tables in this binary and brings the functions into the form in which they run.
-    /// To be called once the code is verified, before it runs; fails with the name of a built-in that
-    /// this binary does not have.
+    /// Resolves the code's tables and translates its functions to steps. Call this after verification and before
+    /// running the code. Fails with the name of any built-in that this binary does not have.
     pub fn link(&mut self) -> Result<(), String> {
         let natives = self
             .natives

@@ -1,7 +1,7 @@
-//! `Math`: functions and constants.
+//! The functions and constants of `Math`.
 //!
-//! Before: the machine. Guarantees: the same bits on every machine: transcendental functions come
-//! from `libm`, the others from operations that IEEE 754 fixes.
+//! Results are bit-identical on every platform: transcendental functions come from `libm`, and the others use
+//! operations that IEEE 754 defines exactly.
 
 use super::support::{argument, natives};
 use crate::bytecode::OfOneNumber;
@@ -11,7 +11,7 @@ use crate::machine::natives::{Constant, Family};
 use crate::machine::{Machine, power};
 use crate::text::number::to_uint32;
 
-/// Functions of one number: built-ins, and as they are for a machine that has a number.
+/// Defines built-ins that map one number to another, and their fast paths.
 macro_rules! of_one_number {
     ($($name:literal => $function:expr;)*) => {
         pub(super) static OF_ONE_NUMBER: Family = Family {
@@ -25,7 +25,7 @@ macro_rules! of_one_number {
             constants: &[],
         };
 
-        /// The function of one number of that name.
+        /// Returns the fast path of a built-in, if it has one.
         pub(crate) fn of_one_number(name: &str) -> Option<OfOneNumber> {
             Some(match name {
                 $($name => $function,)*
@@ -112,7 +112,7 @@ pub(super) static FAMILY: Family = Family {
     ],
 };
 
-/// To the nearest integer, halves towards positive infinity; keeps -0.
+/// Rounds to the nearest integer, with halves towards positive infinity. Preserves -0.
 fn round(number: f64) -> f64 {
     let down = number.floor();
     let rounded = if number - down >= 0.5 {
@@ -210,7 +210,7 @@ fn max<'p>(
     })
 }
 
-/// The root of the sum of squares, scaled by the greatest and summed with compensation.
+/// Computes the root of the sum of squares, with scaling and Kahan summation.
 fn hypot<'p>(
     machine: &mut Machine<'p>,
     _: &Value<'p>,
@@ -248,7 +248,7 @@ fn hypot<'p>(
     Ok(Value::number(f64::sqrt(sum) * greatest))
 }
 
-/// A number of `0 <= n < 1` from the host's chance.
+/// Returns a number in `0 <= n < 1` from the host's random generator.
 fn random<'p>(
     machine: &mut Machine<'p>,
     _: &Value<'p>,

@@ -1,12 +1,8 @@
-//! Built-in functions: the table of natives, and how they are found by name.
+//! The JavaScript built-ins.
 //!
-//! Before: the compiler, which turns names into entries of the table; the machine, which calls them.
-//! After: one file per family, and `link`, which finds out what a code means by its names.
-//! Guarantees: names are stable and stand in programs; a native is a plain function over the machine, metered by it, and
-//! never panics.
-//!
-//! Names: `parseInt` (global function), `Math.floor` (function of a namespace or constructor),
-//! `Array.prototype.map` (method), `new Map` (constructor), `String` (a constructor as function).
+//! Each is a metered function that never panics. Programs refer to them by name, so names never change. The forms are
+//! `parseInt` (global function), `Math.floor` (static function), `Array.prototype.map` (method), `new Map`
+//! (constructor) and `String` (constructor called as a function).
 
 mod array;
 mod boolean;
@@ -37,7 +33,7 @@ use crate::machine::host::Host;
 use crate::machine::memory::Memory;
 use crate::machine::natives::{Family, Natives};
 
-/// All families, by folder. A new file of this folder is added here.
+/// All families of built-ins. Add new modules here.
 static FAMILIES: &[&[&Family]] = &[
     &array::FAMILIES,
     &date::FAMILIES,
@@ -64,7 +60,7 @@ pub static NATIVES: LazyLock<Natives> =
     LazyLock::new(|| Natives::of(FAMILIES.iter().copied().flatten().copied()));
 
 impl<'p> Machine<'p> {
-    /// A machine with an empty heap and nothing used.
+    /// Creates an interpreter with all built-ins and the latest semantics.
     #[inline]
     pub fn new(
         code: &'p Code,

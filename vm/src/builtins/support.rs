@@ -1,7 +1,4 @@
-//! What the families of built-ins share: arguments, relative indices, growing results.
-//!
-//! Before: every family. After: the machine. Guarantees: what grows is charged before it grows; an
-//! argument that is missing is `undefined`.
+//! Helpers for built-ins: arguments, relative indices, and builders that charge for memory as they grow.
 
 use crate::data::value::{ArrayId, Value};
 use crate::data::{Data, PropertyTable, quote_json, write_quoted};
@@ -12,13 +9,13 @@ use crate::text::{Text, Units};
 
 static UNDEFINED: Value<'static> = Value::Undefined;
 
-/// The argument at a place, `undefined` where there is none.
+/// Returns an argument, or `undefined` if it is missing.
 pub(super) fn argument<'a, 'p>(arguments: &'a [Value<'p>], at: usize) -> &'a Value<'p> {
     arguments.get(at).unwrap_or(&UNDEFINED)
 }
 
-/// An index that counts from the end where it is negative, clamped to `0..=length`; `default` where
-/// the argument is `undefined`.
+/// Converts an index argument that counts from the end if it is negative, clamping it to `0..=length`. Returns
+/// `default` for `undefined`.
 pub(super) fn relative_index<'p>(
     machine: &mut Machine<'p>,
     value: &Value<'p>,
@@ -32,7 +29,7 @@ pub(super) fn relative_index<'p>(
     Ok(clamp_relative(index, length))
 }
 
-/// As `relative_index`, for an integer.
+/// Like `relative_index`, for an integer.
 pub(super) fn clamp_relative(index: f64, length: usize) -> usize {
     if index < 0.0 {
         (length as f64 + index).max(0.0) as usize
@@ -41,7 +38,7 @@ pub(super) fn clamp_relative(index: f64, length: usize) -> usize {
     }
 }
 
-/// The place of `at(index)`: `None` outside.
+/// Converts the argument of `at(index)`. Returns `None` if it is out of range.
 pub(super) fn place_at<'p>(
     machine: &mut Machine<'p>,
     value: &Value<'p>,
@@ -56,7 +53,7 @@ pub(super) fn place_at<'p>(
     Ok((place >= 0.0 && place < length as f64).then_some(place as usize))
 }
 
-/// `toString` of values whose text is that of their kind.
+/// Implements the default `toString`.
 pub(super) fn to_string<'p>(
     machine: &mut Machine<'p>,
     receiver: &Value<'p>,
@@ -66,7 +63,7 @@ pub(super) fn to_string<'p>(
     Ok(machine.text(text))
 }
 
-/// How many items the receiver has; a `TypeError` where it is no array.
+/// Returns the length of the receiver, or throws a `TypeError` if it is not an array.
 pub(super) fn array_length<'p>(
     machine: &mut Machine<'p>,
     receiver: &Value<'p>,
@@ -81,7 +78,7 @@ pub(super) fn array_length<'p>(
     }
 }
 
-/// The array that a method changes; a frozen one is an error with the copying form as hint.
+/// Returns the array that a method modifies. For a frozen array, throws an error with `hint`.
 pub(super) fn mutable_array<'p>(
     machine: &mut Machine<'p>,
     receiver: &Value<'p>,
@@ -99,7 +96,7 @@ pub(super) fn mutable_array<'p>(
     }
 }
 
-/// The callback at a place of the arguments; a `TypeError` where it is no function.
+/// Returns a callback argument, or throws a `TypeError` if it is not a function.
 pub(super) fn callback<'p>(
     machine: &mut Machine<'p>,
     arguments: &[Value<'p>],
@@ -110,19 +107,19 @@ pub(super) fn callback<'p>(
     Ok(machine.callback(function))
 }
 
-/// Items on their way to a new array.
+/// A builder for a new array.
 #[derive(Default)]
 pub(super) struct Items<'p>(Vec<Value<'p>>);
 
 impl<'p> Items<'p> {
-    /// Adds an item, charged.
+    /// Appends an item and charges for it.
     pub(super) fn push(&mut self, machine: &mut Machine<'p>, value: Value<'p>) -> Result<(), Trap> {
         machine.charge(16)?;
         self.0.push(value);
         Ok(())
     }
 
-    /// Adds the items of an array from some places, charged.
+    /// Appends a range of an array's items and charges for them.
     pub(super) fn copy(
         &mut self,
         machine: &mut Machine<'p>,
@@ -135,19 +132,19 @@ impl<'p> Items<'p> {
         Ok(())
     }
 
-    /// The items so far.
+    /// Returns the items so far.
     pub(super) fn values(&self) -> &[Value<'p>] {
         &self.0
     }
 
-    /// Makes the array.
+    /// Allocates the array.
     pub(super) fn finish(self, machine: &mut Machine<'p>) -> Result<Value<'p>, Trap> {
         machine.charge(32)?;
         Ok(Value::Array(machine.heap.add_array(self.0)))
     }
 }
 
-/// Units on their way to a new text: ASCII for as long as all of it is.
+/// A builder for a new string. It stores bytes as long as all units are ASCII.
 #[derive(Default)]
 pub(super) struct TextBuilder {
     ascii: Vec<u8>,
@@ -155,7 +152,7 @@ pub(super) struct TextBuilder {
 }
 
 impl TextBuilder {
-    /// Adds a text, counted and charged.
+    /// Appends a string and charges for it.
     pub(super) fn push_text<'p>(
         &mut self,
         machine: &mut Machine<'p>,
@@ -174,7 +171,7 @@ impl TextBuilder {
         Ok(())
     }
 
-    /// Adds so many units of a text that is repeated, counted and charged before.
+    /// Appends a string repeatedly up to a length in units, charging in advance.
     pub(super) fn push_repeated<'p>(
         &mut self,
         machine: &mut Machine<'p>,
@@ -200,7 +197,7 @@ impl TextBuilder {
         self.push_text(machine, &rest)
     }
 
-    /// Adds a text of the built-in itself.
+    /// Appends a Rust string and charges for it.
     pub(super) fn push_str<'p>(
         &mut self,
         machine: &mut Machine<'p>,
@@ -215,7 +212,7 @@ impl TextBuilder {
         Ok(())
     }
 
-    /// Adds a text as a JSON string.
+    /// Appends a JSON string literal.
     pub(super) fn push_quoted<'p>(
         &mut self,
         machine: &mut Machine<'p>,
@@ -237,22 +234,22 @@ impl TextBuilder {
             .get_or_insert_with(|| ascii.into_iter().map(u16::from).collect())
     }
 
-    /// The text. Its bytes are charged already.
+    /// Returns the string. Its contents have already been charged.
     pub(super) fn finish(self) -> Text {
         match self.wide {
-            None => Text::from_ascii(&self.ascii).expect("the texts are ASCII"),
+            None => Text::from_ascii(&self.ascii).expect("the buffer is ASCII"),
             Some(wide) => Text::from_units(&wide),
         }
     }
 
-    /// The text as a value.
+    /// Returns the string as a value.
     pub(super) fn finish_value<'p>(self, machine: &mut Machine<'p>) -> Result<Value<'p>, Trap> {
         machine.charge(32)?;
         Ok(machine.text(self.finish()))
     }
 }
 
-/// A new object of a kind, charged.
+/// Allocates an object and charges for it.
 pub(super) fn new_object<'p>(
     machine: &mut Machine<'p>,
     kind: ObjectKind<'p>,
@@ -266,7 +263,7 @@ pub(super) fn new_object<'p>(
     Ok(Value::Object(machine.heap.add_object(object)))
 }
 
-/// A slice of a text as a value, charged.
+/// Returns a substring as a value and charges for it.
 pub(super) fn slice_value<'p>(
     machine: &mut Machine<'p>,
     text: &Text,
@@ -280,7 +277,7 @@ pub(super) fn slice_value<'p>(
     Ok(machine.text(text.slice(start, end.max(start))))
 }
 
-/// Shortens entries of the table of a family.
+/// Declares the functions of a family.
 macro_rules! natives {
     ($($name:literal / $length:literal $(@ $host:ident)? => $run:expr;)*) => {
         &[$(

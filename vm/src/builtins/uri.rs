@@ -1,6 +1,4 @@
 //! `encodeURIComponent`, `encodeURI` and their inverses.
-//!
-//! Before: the machine. Guarantees: as ECMAScript; what is malformed is a `URIError`.
 
 use super::support::{TextBuilder, argument, natives};
 use crate::data::ErrorKind;
@@ -28,7 +26,7 @@ fn malformed<'p>(machine: &mut Machine<'p>) -> Trap {
     machine.error(ErrorKind::UriError, "URI malformed")
 }
 
-/// The argument as text, counted and charged for what comes of it.
+/// Converts the argument to a string, and charges in advance for processing it.
 fn text_to_read<'p>(machine: &mut Machine<'p>, arguments: &[Value<'p>]) -> Result<Text, Trap> {
     let text = machine.to_text(argument(arguments, 0))?;
     machine.spend(text.len() as u64 / 2)?;
@@ -60,7 +58,7 @@ fn encode<'p>(
     out.finish_value(machine)
 }
 
-/// The byte that `%XX` at a place of a text stands for.
+/// Decodes the `%XX` escape at a position.
 fn escaped_byte(text: &Text, at: usize) -> Option<u8> {
     if text.unit_at(at)? != u16::from(b'%') {
         return None;
@@ -69,7 +67,7 @@ fn escaped_byte(text: &Text, at: usize) -> Option<u8> {
     Some((digit(at + 1)? * 16 + digit(at + 2)?) as u8)
 }
 
-/// The character whose escaped bytes begin at a place, and how many bytes it takes.
+/// Decodes the escaped UTF-8 sequence at a position. Returns the character and its length in bytes.
 fn escaped_character(text: &Text, at: usize) -> Option<(char, usize)> {
     let first = escaped_byte(text, at)?;
     let count = match first {

@@ -1,8 +1,7 @@
-//! The code of the expression level: instructions, functions, tables.
+//! The bytecode of script functions: stack instructions and their tables.
 //!
-//! Before: the compiler, or a decoded program that `verify` accepted. After: the machine.
-//! Guarantees: plain data, serialisable, eight bytes an instruction; names of built-ins stand in it
-//! as text, so that a program outlives the numbering of a binary.
+//! An instruction takes eight bytes. Built-ins are referenced by name, so a stored program does not depend on one
+//! binary's numbering.
 
 pub mod prototypes;
 pub(crate) mod steps;
@@ -17,96 +16,93 @@ use crate::text::Text;
 use prototypes::Methods;
 use steps::Steps;
 
-/// Everything that a module compiles to, apart from its workers.
+/// The functions of a program and their tables.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Code {
-    /// The scripts, for stacks and diagnostics.
+    /// The source files, for stack traces and diagnostics.
     pub sources: Sources,
-    /// All functions; the first is the module itself.
+    /// All functions. The first is the module's top level.
     pub functions: Vec<Function>,
-    /// Constants: numbers, texts, addresses.
+    /// Constants: numbers, strings and addresses.
     pub constants: Vec<Data>,
     /// Property keys and names.
     pub keys: Vec<Text>,
     /// Names of the built-ins that are called or read, for example `Math.floor`.
     pub natives: Vec<String>,
-    /// Names of the language that the host gives a value, for example `sequence`.
+    /// The script API names that the host resolves, for example `sequence`.
     pub ambients: Vec<Text>,
     /// Key lists of object literals.
     pub templates: Vec<Vec<u32>>,
-    /// What the variables hold that functions of the run stage captured: filled at the end of the
-    /// build stage, read by `Capture::Cell`.
+    /// The values captured by run-stage functions. The build stage fills this table, and `Capture::Cell` indexes it.
     pub cells: Vec<Data>,
-    /// Made from the tables above when the code is made or read.
+    /// Derived from the other fields by `link`.
     #[serde(skip)]
     pub links: Links,
 }
 
-/// A built-in of one number, as `Math.floor` is.
+/// A built-in that maps one number to another, such as `Math.floor`.
 pub(crate) type OfOneNumber = fn(f64) -> f64;
 
-/// What the tables of a code mean in this binary.
+/// The tables of a [`Code`], resolved for this binary.
 #[derive(Clone, Debug, Default)]
 pub struct Links {
     /// The built-in of each entry of `natives`.
     pub(crate) natives: Vec<NativeIndex>,
-    /// What they are where they are functions of one number.
+    /// The fast implementation of each built-in that maps one number to another.
     pub(crate) of_one_number: Vec<Option<OfOneNumber>>,
-    /// Whether the keys of each template differ and are no indices.
+    /// Whether each template has distinct keys that are not array indices.
     pub(crate) plain_templates: Vec<bool>,
     /// For each key, the method of that name of each built-in prototype.
     pub(crate) methods: Vec<Methods>,
-    /// The keys, and where they were found last.
+    /// The keys with their inline caches.
     pub(crate) names: Vec<(Text, Guess)>,
-    /// The key `length`.
+    /// The index of the key `length`.
     pub(crate) length: Option<u32>,
-    /// The functions in the form in which they run.
+    /// The executable form of each function.
     pub(crate) steps: Vec<Steps>,
-    /// Whether groups are objects without a prototype.
+    /// Whether the `groups` objects of matches have no prototype.
     pub(crate) has_bare_objects: bool,
 }
 
-/// One function.
+/// A compiled function.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Function {
-    /// For stacks and for `name`; empty where it has none.
+    /// Its name, or empty if it is anonymous.
     pub name: Text,
-    /// The text of the function.
+    /// Its source range.
     pub span: Span,
-    /// How many slots the arguments fill, without the rest parameter.
+    /// The number of parameters, excluding a rest parameter.
     pub parameters: u16,
-    /// Whether the slot behind the parameters takes the rest of the arguments as an array.
+    /// Whether it has a rest parameter, which uses the slot after the others.
     pub has_rest: bool,
-    /// The parameters before the first that has a default.
+    /// The number of parameters before the first with a default value.
     pub length: u16,
-    /// How many slots there are, parameters included.
+    /// The number of slots, including parameters.
     pub slots: u16,
-    /// Operands that its instructions keep at most, above its slots.
+    /// The maximum height of its operand stack.
     pub stack_max: u16,
-    /// Where each captured variable comes from when a closure is made.
+    /// The source of each captured variable.
     pub captures: Vec<CaptureSource>,
-    /// Places that assign a captured variable: its index and where.
+    /// The index and source range of each assignment to a captured variable.
     pub assigned_captures: Vec<(u16, Span)>,
-    /// Whether its body is nothing but another function (`a => b => …`).
+    /// Whether its body is just another function (`a => b => …`).
     pub returns_function: bool,
     /// Its code.
     pub instructions: Vec<Instruction>,
-    /// Where instructions stand in the source: from which instruction on, ascending.
+    /// Source ranges, each with the first instruction that it applies to, sorted.
     pub places: Vec<(u32, Span)>,
 }
 
-/// Where a captured variable comes from when a closure is made.
+/// The source of a captured variable when a closure is created.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CaptureSource {
-    /// A slot of the function that makes the closure; what it holds (a cell, or a value that never
-    /// changes again) is taken.
+    /// A slot of the enclosing function. It holds a cell, or a value that no longer changes.
     Slot(u16),
-    /// One of its own captured variables.
+    /// A captured variable of the enclosing function.
     Capture(u16),
 }
 
-/// An instruction. Operands come from the stack, results go there. Stack pictures in the comments
-/// show the top at the right.
+/// A stack instruction. The stack diagrams in the comments have the top on the right.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Instruction {
     // Constants and the stack.
@@ -124,9 +120,9 @@ pub enum Instruction {
     Constant(u32),
     /// `→ built-in`
     Native(u32),
-    /// `→ value`, as the host gives it for a name of the language.
+    /// `→ value` of a script API name, from the host.
     Ambient(u32),
-    /// `→ value`, as the host gives it for the handle shorthand of that name.
+    /// `→ value` of a handle shorthand, from the host.
     Shorthand(u32),
     /// `a →`
     Pop,
@@ -140,9 +136,9 @@ pub enum Instruction {
     // Variables.
     /// `→ value` of a slot that is known to be initialised.
     GetSlot(u16),
-    /// `→ value`; throws where the declaration has not run. The key is the name.
+    /// `→ value`; throws if the variable is uninitialised.
     GetSlotChecked {
-        /// Which slot.
+        /// The slot.
         slot: u16,
         /// Its name.
         name: u32,
@@ -151,60 +147,60 @@ pub enum Instruction {
     SetSlot(u16),
     /// `a → a`
     TeeSlot(u16),
-    /// `a →`; throws where the declaration has not run.
+    /// `a →`; throws if the variable is uninitialised.
     SetSlotChecked {
-        /// Which slot.
+        /// The slot.
         slot: u16,
         /// Its name.
         name: u32,
     },
-    /// Marks a slot as not yet declared.
+    /// Marks a slot as uninitialised.
     ClearSlot(u16),
-    /// Puts a new cell with the slot's value into the slot.
+    /// Wraps the value of a slot in a new cell.
     MakeCell(u16),
-    /// Puts a new, not yet declared cell into the slot.
+    /// Puts a new, uninitialised cell into a slot.
     ClearCell(u16),
-    /// Puts a new cell with the value of the slot's cell into the slot: the next round of a loop.
+    /// Replaces the cell in a slot with a copy, for the next iteration of a loop.
     RenewCell(u16),
-    /// `→ value` of the cell in a slot; throws where the declaration has not run.
+    /// `→ value` of the cell in a slot; throws if it is uninitialised.
     GetCell {
-        /// Which slot.
+        /// The slot.
         slot: u16,
         /// Its name.
         name: u32,
     },
-    /// `a →` into the cell of a slot; throws where the declaration has not run.
+    /// `a →` into the cell in a slot; throws if it is uninitialised.
     SetCell {
-        /// Which slot.
+        /// The slot.
         slot: u16,
         /// Its name.
         name: u32,
     },
-    /// `a →` into the cell of a slot, as its declaration.
+    /// `a →` into the cell in a slot, initialising it.
     InitCell(u16),
     /// `→ value` of a captured variable.
     GetCapture {
-        /// Which one.
+        /// The index of the capture.
         capture: u16,
         /// Its name.
         name: u32,
     },
     /// `a →` into a captured variable.
     SetCapture {
-        /// Which one.
+        /// The index of the capture.
         capture: u16,
         /// Its name.
         name: u32,
     },
     /// `→ closure`
     Closure(u32),
-    /// `→ function` that runs.
+    /// `→ function` that is running.
     Callee,
 
     // Properties.
-    /// `→ value` of a property of what an initialised slot holds.
+    /// `→ value` of a property of an initialised slot.
     GetSlotProperty {
-        /// Which slot.
+        /// The slot.
         slot: u16,
         /// Name of the property.
         key: u32,
@@ -227,7 +223,7 @@ pub enum Instruction {
     DeleteElement,
     /// `key object → boolean`
     In,
-    /// `value → boolean`: the class is a built-in, by its name among the keys.
+    /// `value → boolean`; the operand is the key that names a built-in class.
     InstanceOf(u32),
     /// `→ object`
     NewObject,
@@ -239,9 +235,9 @@ pub enum Instruction {
     DefineElement,
     /// `object source → object`
     SpreadObject,
-    /// `source keys… → object` with the properties of the source but those.
+    /// `source keys… → object` with the properties of the source except those keys.
     ObjectRest(u16),
-    /// `object → object`; throws where it is `undefined` or `null`.
+    /// `object → object`; throws for `undefined` and `null`.
     RequireObject,
     /// `items… → array`
     NewArray(u32),
@@ -249,7 +245,7 @@ pub enum Instruction {
     ArrayPush,
     /// `array iterable → array`
     ArraySpread,
-    /// `key → key`, as a text or number that can be used twice.
+    /// `key → key`, converted to a string or number so that it can be used twice.
     ToPropertyKey,
 
     // Calls.
@@ -257,7 +253,7 @@ pub enum Instruction {
     Call(u16),
     /// `receiver arguments… → result`
     CallMethod {
-        /// How many arguments the call has.
+        /// The number of arguments.
         arguments: u16,
         /// Name of the method.
         key: u32,
@@ -266,20 +262,20 @@ pub enum Instruction {
     CallWithReceiver(u16),
     /// `arguments… → result`
     CallNative {
-        /// How many arguments the call has.
+        /// The number of arguments.
         arguments: u16,
-        /// Which built-in.
+        /// The index of the built-in.
         native: u32,
     },
     /// `function array → result`
     CallSpread,
     /// `receiver function array → result`
     CallWithReceiverSpread,
-    /// `value →`, and the function ends.
+    /// `value →`, and returns it.
     Return,
 
     // Jumps.
-    /// Goes on elsewhere.
+    /// Jumps unconditionally.
     Jump(u32),
     /// `a →`
     JumpIfFalse(u32),
@@ -289,11 +285,11 @@ pub enum Instruction {
     JumpIfFalseKeep(u32),
     /// `a → a` and jumps, or `a →`
     JumpIfTrueKeep(u32),
-    /// `a → a` and jumps where it is neither `undefined` nor `null`, else `a →`
+    /// `a → a` and jumps if it is neither `undefined` nor `null`, else `a →`
     JumpIfNotNullishKeep(u32),
-    /// `a → a` and jumps where it is not `undefined`, else `a →`
+    /// `a → a` and jumps if it is not `undefined`, else `a →`
     JumpIfDefinedKeep(u32),
-    /// `a →` and jumps where it is `undefined` or `null`, else `a → a`
+    /// `a →` and jumps if it is `undefined` or `null`, else `a → a`
     JumpIfNullish(u32),
 
     // Operators.
@@ -349,7 +345,7 @@ pub enum Instruction {
     Increment,
     /// `a → a - 1`
     Decrement,
-    /// Adds 1 to what an initialised slot holds.
+    /// Adds 1 to an initialised slot.
     IncrementSlot(u16),
     /// `a → a + number`
     AddInteger(i32),
@@ -359,7 +355,7 @@ pub enum Instruction {
     BitNot,
     /// `a → typeof a`
     TypeOf,
-    /// `parts… → text`
+    /// `parts… → string`
     Template(u16),
 
     // Iteration. Iterators live in slots.
@@ -367,41 +363,41 @@ pub enum Instruction {
     Iterate,
     /// `object → iterator` over its keys
     IterateKeys,
-    /// `→ value`, or jumps where there is none.
+    /// `→ value`, or jumps if the iterator is exhausted.
     IterateNext {
         /// Slot of the iterator.
         slot: u16,
-        /// Where to go on when it is at its end.
+        /// The target of the jump.
         target: u32,
     },
-    /// `→ value`, `undefined` where there is none.
+    /// `→ value`, or `undefined` if the iterator is exhausted.
     IterateNextOrUndefined(u16),
-    /// `→ array` of what is left.
+    /// `→ array` of the remaining values.
     IterateRest(u16),
 
     // Errors.
     /// `value →`, thrown.
     Throw,
-    /// Until `PopHandler`, a throw goes on at the target with the thrown value on the stack.
+    /// Until `PopHandler`, a throw jumps to the target with the thrown value on the stack.
     PushHandler(u32),
     /// Ends the innermost handler.
     PopHandler,
 }
 
 impl Code {
-    /// Whether a call of a built-in is one of a function of one number.
+    /// Returns whether a call can use the fast path for built-ins that map one number to another.
     pub(crate) fn is_of_one_number(&self, native: u32, arguments: u16) -> bool {
         let known = self.links.of_one_number.get(native as usize);
         arguments == 1 && matches!(known, Some(Some(_)))
     }
 
-    /// A constant as a value.
+    /// Returns a constant as a value.
     #[inline(always)]
     pub(crate) fn constant(&self, constant: u32) -> Value<'_> {
         Value::of(&self.constants[constant as usize])
     }
 
-    /// The property of a table that a key of this code names.
+    /// Looks up a key of this code in a table, using its inline cache.
     #[inline(always)]
     pub(crate) fn property<'t, V: Clone>(
         &self,
@@ -412,14 +408,14 @@ impl Code {
         table.get_near(name, guess)
     }
 
-    /// The function at an index. The index comes from this code.
+    /// Returns the function at an index, which must come from this code.
     pub fn function(&self, index: FunctionIndex) -> &Function {
         &self.functions[index.0 as usize]
     }
 }
 
 impl Instruction {
-    /// How an operator is written.
+    /// Returns the source form of an operator.
     pub(crate) fn symbol(self) -> &'static str {
         match self {
             Instruction::Add => "+",
@@ -454,7 +450,7 @@ impl Instruction {
         }
     }
 
-    /// Where it may jump to.
+    /// Returns its jump target, if any.
     pub fn target(&self) -> Option<u32> {
         match self {
             Instruction::Jump(target)
@@ -471,7 +467,7 @@ impl Instruction {
         }
     }
 
-    /// Sets where it may jump to; nothing where it does not jump.
+    /// Sets its jump target. Does nothing if it is not a jump.
     pub fn set_target(&mut self, to: u32) {
         match self {
             Instruction::Jump(target)
@@ -490,7 +486,7 @@ impl Instruction {
 }
 
 impl Function {
-    /// The place in the source of an instruction.
+    /// Returns the source range of an instruction.
     pub fn place(&self, instruction: u32) -> Span {
         let behind = self
             .places

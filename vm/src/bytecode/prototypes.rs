@@ -1,40 +1,39 @@
-//! The prototypes that built-in methods are found by.
+//! The built-in prototypes.
 //!
-//! Before: the table of built-ins. After: `Links`, which hold the methods for each key of a code, so that a call finds
-//! its own without comparing names.
+//! Linking resolves each key of a program to its method in every prototype, so a call needs no name comparison.
 
 use crate::data::value::NativeIndex;
 
-/// The built-in prototypes that methods are looked up in.
+/// A built-in prototype.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Prototype {
-    /// Of every object.
+    /// `Object.prototype`
     Object,
-    /// Of functions.
+    /// `Function.prototype`
     Function,
-    /// Of arrays.
+    /// `Array.prototype`
     Array,
-    /// Of texts.
+    /// `String.prototype`
     String,
-    /// Of numbers.
+    /// `Number.prototype`
     Number,
-    /// Of booleans.
+    /// `Boolean.prototype`
     Boolean,
-    /// Of errors.
+    /// `Error.prototype`
     Error,
-    /// Of `Map`.
+    /// `Map.prototype`
     Map,
-    /// Of `Set`.
+    /// `Set.prototype`
     Set,
-    /// Of `Date`.
+    /// `Date.prototype`
     Date,
-    /// Of regular expressions.
+    /// `RegExp.prototype`
     RegExp,
-    /// Of iterators.
+    /// The prototype of iterators.
     Iterator,
 }
 
-/// The method of one name of each prototype.
+/// The implementations of one method name, by prototype.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Methods(pub(crate) [Option<NativeIndex>; Prototype::ALL.len()]);
 
@@ -55,7 +54,7 @@ impl Prototype {
         Prototype::Iterator,
     ];
 
-    /// Its name in scripts.
+    /// Returns its name in scripts.
     pub fn name(self) -> &'static str {
         match self {
             Prototype::Object => "Object",
@@ -75,7 +74,7 @@ impl Prototype {
 }
 
 impl Methods {
-    /// The method of a prototype, or else of every object.
+    /// Returns the method of a prototype, falling back to `Object.prototype`.
     pub fn get(&self, prototype: Prototype) -> Option<NativeIndex> {
         self.0[prototype as usize].or(self.0[Prototype::Object as usize])
     }

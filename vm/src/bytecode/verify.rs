@@ -1,56 +1,53 @@
-//! Checks code before it runs: what the compiler made, and above all what came from outside.
+//! Verifies function bytecode before it runs.
 //!
-//! Before: a program decoded from the log or the bus. After: the machine, which relies on every index
-//! and on the height of the stack. Guarantees: accepted code never reads outside its tables, slots,
-//! captures or operands, whatever values it works on; `stack_max` is right.
-//! How: indices are checked one by one; the height of the operand stack and of the open handlers is
-//! followed along every way through a function, and must be the same wherever ways meet.
+//! Verified code never reads outside its tables, slots, captures or operands, and its `stack_max` is correct. Each
+//! index is checked, and the heights of the operand and handler stacks must agree wherever control flow merges.
 
 use thiserror::Error;
 
 use crate::bytecode::{CaptureSource, Code, Function, Instruction};
 use crate::data::{Capture, Data};
 
-/// Functions may not keep more operands than this at once.
+/// The maximum height of a function's operand stack.
 const STACK_MAX: i64 = 60_000;
 
-/// Why code is refused.
+/// The reason why bytecode is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum VerifyError {
-    /// An index leads outside its table.
-    #[error("function {function}, instruction {instruction}: an index leads outside its table")]
+    /// An index is out of range.
+    #[error("function {function}, instruction {instruction}: index out of range")]
     Index {
-        /// Which function.
+        /// The index of the function.
         function: u32,
-        /// Which instruction.
+        /// The index of the instruction.
         instruction: u32,
     },
-    /// The height of the stack differs between two ways to an instruction, or does not fit it.
-    #[error("function {function}, instruction {instruction}: the stack does not fit")]
+    /// The stack underflows, or its height differs between two paths to an instruction.
+    #[error("function {function}, instruction {instruction}: inconsistent stack height")]
     Stack {
-        /// Which function.
+        /// The index of the function.
         function: u32,
-        /// Which instruction.
+        /// The index of the instruction.
         instruction: u32,
     },
-    /// A function keeps more than the stack may hold.
-    #[error("function {function}: it keeps too many values at once")]
+    /// A function needs too many operands.
+    #[error("function {function}: too many operands on the stack")]
     Operands {
-        /// Which function.
+        /// The index of the function.
         function: u32,
     },
-    /// A function whose slots, captures or places contradict each other.
-    #[error("function {function}: its parts contradict each other")]
+    /// A function is empty, has more parameters than slots, or has unsorted spans.
+    #[error("function {function}: inconsistent metadata")]
     Function {
-        /// Which function.
+        /// The index of the function.
         function: u32,
     },
-    /// A constant or cell refers to a function or cell that is not there.
-    #[error("a constant refers to something that is not there")]
+    /// A constant or cell refers to a missing function, cell or key.
+    #[error("a constant refers to a missing function, cell or key")]
     Constant,
 }
 
-/// The heights before an instruction.
+/// The stack heights before an instruction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Heights {
     operands: i64,
@@ -81,8 +78,7 @@ pub fn verify(code: &mut Code) -> Result<(), VerifyError> {
     Ok(())
 }
 
-/// How many operands there are before each instruction of a verified function; `None` where it is
-/// never reached.
+/// Returns the operand stack height before each instruction of a function, or `None` for an unreachable one.
 pub(crate) fn heights(code: &Code, index: u32) -> Result<Vec<Option<u32>>, VerifyError> {
     let (_, heights) = verify_function(code, index)?;
     let operands = |height: Heights| height.operands as u32;
@@ -92,8 +88,8 @@ pub(crate) fn heights(code: &Code, index: u32) -> Result<Vec<Option<u32>>, Verif
         .collect())
 }
 
-/// Checks that a value refers only to functions and cells of the code, with as many captures as
-/// each function reads. For values that come from outside with the code: state, captures.
+/// Checks that a value refers only to existing functions and cells, and that each function has the right number of
+/// captures.
 pub fn verify_data(code: &Code, data: &Data) -> Result<(), VerifyError> {
     if !data.shape().has_function {
         return Ok(());
@@ -142,7 +138,7 @@ pub fn verify_data(code: &Code, data: &Data) -> Result<(), VerifyError> {
     }
 }
 
-/// The most operands that a function keeps, and the heights before each instruction.
+/// Returns the maximum stack height of a function, and the heights before each instruction.
 fn verify_function(code: &Code, index: u32) -> Result<(u16, Vec<Option<Heights>>), VerifyError> {
     let function = &code.functions[index as usize];
     let parameters = u32::from(function.parameters) + u32::from(function.has_rest);
@@ -207,7 +203,7 @@ fn verify_function(code: &Code, index: u32) -> Result<(u16, Vec<Option<Heights>>
     Ok((highest as u16, heights))
 }
 
-/// The heights where a jump goes, from those before it.
+/// Returns the heights at the target of a jump.
 fn at_target(instruction: Instruction, before: Heights) -> Heights {
     let change = match instruction {
         Instruction::JumpIfFalse(_)
@@ -223,7 +219,7 @@ fn at_target(instruction: Instruction, before: Heights) -> Heights {
     }
 }
 
-/// How many operands an instruction takes and leaves where it does not jump.
+/// Returns how many operands an instruction pops and pushes if it does not jump.
 pub(crate) fn effect(code: &Code, instruction: Instruction) -> (i64, i64) {
     use Instruction::*;
     match instruction {
@@ -246,12 +242,12 @@ pub(crate) fn effect(code: &Code, instruction: Instruction) -> (i64, i64) {
         _ if takes_two(instruction) => (2, 1),
         ClearSlot(_) | MakeCell(_) | ClearCell(_) | RenewCell(_) | Jump(_) | PushHandler(_)
         | PopHandler | IncrementSlot(_) => (0, 0),
-        // The others turn one operand into one.
+        // All others pop one operand and push one.
         _ => (1, 1),
     }
 }
 
-/// Pushes one value and takes none.
+/// Returns whether it pops nothing and pushes one value.
 fn takes_nothing(instruction: Instruction) -> bool {
     use Instruction::*;
     let is_constant = matches!(
@@ -282,7 +278,7 @@ fn takes_nothing(instruction: Instruction) -> bool {
     is_constant || is_variable || is_new || is_step
 }
 
-/// Takes one value and pushes none.
+/// Returns whether it pops one value and pushes nothing.
 fn leaves_nothing(instruction: Instruction) -> bool {
     use Instruction::*;
     let is_variable = matches!(
@@ -301,7 +297,7 @@ fn leaves_nothing(instruction: Instruction) -> bool {
     is_variable || is_jump || matches!(instruction, Pop | Return | Throw)
 }
 
-/// Takes two values and pushes one.
+/// Returns whether it pops two values and pushes one.
 fn takes_two(instruction: Instruction) -> bool {
     use Instruction::*;
     let is_arithmetic = matches!(
@@ -338,7 +334,7 @@ fn takes_two(instruction: Instruction) -> bool {
     is_arithmetic || is_comparison || is_property || is_array
 }
 
-/// Whether every index of an instruction leads into its table.
+/// Returns whether all indices of an instruction are in range.
 fn indices_fit(code: &Code, function: &Function, instruction: Instruction) -> bool {
     use Instruction::*;
     let slot_fits = |slot: u16| slot < function.slots;

@@ -1,8 +1,6 @@
-//! The control code of one worker: instructions, blocks, operands, and where each came from.
+//! The control code of a worker: its instructions, blocks and operands.
 //!
-//! Lowering makes it, the program holds it, `control` runs it. What is derived from it (which block is
-//! innermost at an instruction, where a handle's value stands) is computed when a program is made or
-//! decoded, by the verifier.
+//! The compiler produces it and `turn::control` runs it. The verifier derives the [`Layout`], which is not stored.
 
 use crate::commands::instruction::{Block, BlockIndex, Handle, Instruction, Operand, OperandIndex};
 use crate::source::Span;
@@ -11,27 +9,27 @@ use serde::{Deserialize, Serialize};
 /// The control code of one worker.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ControlCode {
-    /// Run from the first on.
+    /// The instructions. Execution starts at the first.
     pub instructions: Vec<Instruction>,
-    /// For each instruction, the command that it comes from.
+    /// The source range of each instruction's command.
     pub spans: Vec<Span>,
-    /// What the instructions open and leave.
+    /// The blocks that the instructions enter and leave.
     pub blocks: Vec<Block>,
-    /// What the instructions are given.
+    /// The operands of the instructions.
     pub operands: Vec<Operand>,
 }
 
-/// What the verifier derives from control code.
+/// Lookup tables that the verifier derives from control code.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Layout {
-    /// For each instruction, the innermost block around it.
+    /// The innermost enclosing block of each instruction.
     pub innermost: Vec<Option<BlockIndex>>,
-    /// For each handle of this worker, sorted, the block that keeps its value.
+    /// The block of each handle, sorted by handle.
     pub handles: Vec<(Handle, BlockIndex)>,
 }
 
 impl Layout {
-    /// The block that keeps the value of a handle.
+    /// Returns the block that holds the value of a handle.
     pub fn block_of(&self, handle: Handle) -> Option<BlockIndex> {
         let at = self
             .handles
@@ -41,7 +39,7 @@ impl Layout {
     }
 }
 
-/// The operand of a message, taken apart.
+/// The components of a message operand.
 pub(crate) struct MessageParts<'a> {
     pub(crate) body: OperandIndex,
     /// The option `key`.
@@ -69,7 +67,7 @@ impl ControlCode {
         }
     }
 
-    /// The version of the value that a state has, and what makes one of it from another version.
+    /// Returns the version of a state and its `migrate` function.
     pub fn state_version(&self, state: BlockIndex) -> (u32, Option<OperandIndex>) {
         let block = self.blocks.get(state.0 as usize);
         let before = block.and_then(|block| block.start.checked_sub(2));
@@ -79,7 +77,7 @@ impl ControlCode {
         }
     }
 
-    /// What says of an error whether the attempt or call at an instruction is not tried again after it.
+    /// Returns the `unless` predicate of the attempt or call at an instruction.
     pub fn retry_unless(&self, instruction: u32) -> Option<OperandIndex> {
         let before = |distance: u32| {
             let at = instruction.checked_sub(distance)?;
@@ -95,7 +93,7 @@ impl ControlCode {
         }
     }
 
-    /// The blocks around an instruction, outermost first.
+    /// Returns the blocks that enclose an instruction, outermost first.
     pub fn blocks_around(&self, layout: &Layout, instruction: u32) -> Vec<BlockIndex> {
         let mut chain = Vec::new();
         let mut next = layout

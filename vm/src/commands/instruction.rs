@@ -1,7 +1,6 @@
-//! The instructions of the control level and the blocks that they open.
+//! Control instructions, which commands compile to, with their blocks and operands.
 //!
-//! Lowering makes them, the verifier checks them, `control` runs them. Every instruction is a point at
-//! which a worker could be resumed. What functions compute is left to the expression level.
+//! A run can be suspended and resumed at any instruction. Script functions are compiled separately, to `bytecode`.
 
 use crate::commands::options::Backoff;
 use crate::data::Data;
@@ -16,7 +15,7 @@ pub struct BlockIndex(pub u32);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OperandIndex(pub u32);
 
-/// A state, a received message or a spawned child; stands for its value while its block is open.
+/// A reference to the value of an open block, such as a state, a received message or a child.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Handle(pub u32);
 
@@ -24,22 +23,19 @@ pub struct Handle(pub u32);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct WorkerIndex(pub u32);
 
-/// One instruction of the control level.
+/// A control instruction.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[expect(
-    missing_docs,
-    reason = "the line of a variant says what its parts are for"
-)]
+#[expect(missing_docs, reason = "each variant's comment describes its fields")]
 pub enum Instruction {
-    /// Opens a block without a value.
+    /// Enters a block without a value.
     BlockEnter { block: BlockIndex },
-    /// Opens a block with state of its own.
+    /// Enters a `withState` block.
     BlockEnterState {
         block: BlockIndex,
         initial: OperandIndex,
     },
-    /// Waits for a message. A match opens `block`. Without `otherwise` another message is dropped and
-    /// the wait goes on; with it, that block is opened with the message.
+    /// Waits for a message, and enters `block` if it matches. Any other message enters `otherwise` if there is one; if
+    /// not, the wait continues.
     BlockEnterAwait {
         block: BlockIndex,
         predicate: OperandIndex,
@@ -48,19 +44,19 @@ pub enum Instruction {
     },
     /// Leaves the block and everything inside it.
     BlockBreak { block: BlockIndex },
-    /// Leaves the block when the truth of the condition is `truth`.
+    /// Leaves the block if the truthiness of the condition equals `truth`.
     BlockBreakIf {
         block: BlockIndex,
         condition: OperandIndex,
         truth: bool,
     },
-    /// Opens a loop.
+    /// Enters a loop.
     LoopEnter { block: BlockIndex },
-    /// Begins the loop again.
+    /// Starts the next iteration of the loop.
     LoopContinue { block: BlockIndex },
     /// Leaves the loop.
     LoopExit { block: BlockIndex },
-    /// Replaces a state by what the updater makes of it.
+    /// Replaces a state with the result of the updater.
     StateUpdate {
         handle: Handle,
         updater: OperandIndex,
@@ -71,7 +67,7 @@ pub enum Instruction {
         target: OperandIndex,
         message: OperandIndex,
     },
-    /// Sends a message and waits for the reply, which opens `block`.
+    /// Sends a message, waits for the reply, and enters `block` with it.
     ActorCall {
         block: BlockIndex,
         target: OperandIndex,
@@ -79,47 +75,47 @@ pub enum Instruction {
         timeout: Option<Timeout>,
         retry: Option<Retry>,
     },
-    /// Answers the sender of a message.
+    /// Replies to the sender of a message.
     ActorReply {
         handle: Handle,
         message: OperandIndex,
     },
-    /// Opens a block whose finished steps are undone when it fails.
+    /// Enters a saga, whose completed steps are undone if it fails.
     SagaEnter { block: BlockIndex },
-    /// Records how a step is undone, and goes on behind that.
+    /// Records the undo of a step, and skips over its block.
     UndoRecord { undo: BlockIndex },
-    /// Ends an undo: the one before it runs, or the failure goes on.
+    /// Ends an undo. The previous undo runs next, or the failure propagates.
     UndoEnd { undo: BlockIndex },
-    /// Opens a loop over the items of an array; without items it goes on behind it.
+    /// Enters a loop over an array, or skips it if the array is empty.
     EachEnter {
         block: BlockIndex,
         items: OperandIndex,
     },
-    /// Goes on with the next item, or leaves the loop.
+    /// Continues with the next item, or leaves the loop.
     EachNext { block: BlockIndex },
-    /// Opens a block and a branch for each of its inner blocks.
+    /// Enters a block and starts a branch for each of its inner blocks.
     ParallelEnter {
         block: BlockIndex,
         branches: Vec<BlockIndex>,
     },
-    /// Where the branch that has opened others waits for them; then it leaves the block.
+    /// The position at which a parent waits for its branches. It then leaves the block.
     ParallelJoin { block: BlockIndex },
     /// Ends a branch.
     BranchEnd { block: BlockIndex },
-    /// Opens a block in which failures are caught.
+    /// Enters a block that catches failures.
     AttemptEnter { block: BlockIndex },
-    /// Begins a try of the attempt, after a rest where it is not the first.
+    /// Starts a try of the attempt, after a backoff unless it is the first.
     AttemptBegin { block: BlockIndex },
-    /// Starts a child and opens a block that knows its address.
+    /// Starts a child, and enters a block that holds its address.
     ActorSpawn {
         block: BlockIndex,
         worker: WorkerIndex,
         config: OperandIndex,
         watch: bool,
     },
-    /// Ends a worker.
+    /// Kills an instance.
     ActorKill { target: OperandIndex },
-    /// Waits for a time.
+    /// Waits for a duration.
     Delay { milliseconds: OperandIndex },
     /// Ends the run with a result.
     TaskComplete { result: OperandIndex },
@@ -127,74 +123,73 @@ pub enum Instruction {
     TaskFail { error: OperandIndex },
     /// A command that does nothing.
     Noop,
-    /// Waits for a value of a source that matches, which opens `block`.
+    /// Waits until the value of a source matches, and enters `block` with it.
     BlockEnterValue {
         block: BlockIndex,
         source: OperandIndex,
         predicate: OperandIndex,
         timeout: Option<Timeout>,
     },
-    /// Computes a function of sources, whenever one of them changes.
+    /// Evaluates a reactive function whenever one of its sources changes.
     React { function: OperandIndex },
-    /// Stands before a call: what its service tells of its progress opens `block`, which leads back here.
+    /// Precedes a call. Each progress report enters `block`, which exits back to this instruction.
     CallProgress { block: BlockIndex },
-    /// Stands before a wait, which leaves other messages in the mailbox for a later one.
+    /// Precedes a wait, and makes it leave other messages in the mailbox.
     AwaitKeeps,
-    /// Stands before a state: the version of its value, and the function that makes one of it from another version.
+    /// Precedes a state, and declares its version and the function that converts other versions.
     StateVersion {
         number: u32,
         migrate: Option<OperandIndex>,
     },
-    /// Opens a block for the items of an array, each of which has a branch of its own.
+    /// Enters a concurrent loop over an array, which runs each item in its own branch.
     ItemsEnter {
         block: BlockIndex,
         items: OperandIndex,
     },
-    /// Where the branch that has opened the block begins the next items, and waits for those that run; when all
-    /// have ended it leaves the block.
+    /// The position at which a parent starts items and waits for them. It leaves the block once all have ended.
     ItemsJoin { block: BlockIndex, item: BlockIndex },
-    /// Ends the branch of an item, with what it gives.
+    /// Ends the branch of an item with its result.
     ItemEnd {
         block: BlockIndex,
         result: Option<OperandIndex>,
     },
-    /// Starts a child whose end is waited for, and opens a block that knows its address.
+    /// Starts a child whose result is awaited, and enters a block that holds its address.
     ActorRun {
         block: BlockIndex,
         worker: WorkerIndex,
         config: OperandIndex,
     },
-    /// Waits for the end of a child, at most for a time. Its result opens `block`, anything else `otherwise`.
+    /// Waits for a child to end. Its result enters `block`; a failure or timeout enters `otherwise`.
     BlockEnterResult {
         block: BlockIndex,
         child: Handle,
         timeout: Option<OperandIndex>,
         otherwise: Option<BlockIndex>,
     },
-    /// Stands before an attempt or a call that is tried again: an error for which the predicate is true is final.
+    /// Precedes an attempt or a call with `retry`. An error that matches the predicate is not retried.
     RetryUnless { predicate: OperandIndex },
-    /// Has a worker undo what its open sagas did, and end; at the latest after a time.
+    /// Cancels an instance, which undoes its open sagas and ends, within an optional time limit.
     ActorCancel {
         target: OperandIndex,
         within: Option<OperandIndex>,
     },
-    /// Stands at the beginning: after an error for which the predicate is true, the run is not restarted.
+    /// A declaration: an error that matches the predicate does not restart the run.
     RestartUnless { predicate: OperandIndex },
-    /// Stands at the beginning: a function by which others may look at the state, under a name.
+    /// A declaration: a named function with which clients can query the state.
     Query {
         name: OperandIndex,
         function: OperandIndex,
     },
-    /// Stands at the beginning: the function that gives the labels of an instance by its state.
+    /// A declaration: the function that computes labels from the state.
     Labels { function: OperandIndex },
-    /// Has a received message take the place of another one, with its sender.
+    /// Replaces a received message and its sender with another.
     MessageReplace { handle: Handle, by: Handle },
-    /// Stands at the beginning: what a run is configured with that was started without anything.
+    /// A declaration: the `config` of a run that is started without one.
     UsualConfig { config: OperandIndex },
 }
 
 impl Instruction {
-    /// Whether it says something about the worker, and is no command.
+    /// Returns whether it is a declaration, which precedes the commands and has no effect when executed.
     pub fn is_declaration(&self) -> bool {
         matches!(
             self,
@@ -206,41 +201,37 @@ impl Instruction {
     }
 }
 
-/// How long a wait lasts at most, and the block that is opened when that time is over; without one the
-/// run fails.
+/// The timeout of a wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Timeout {
-    /// How long.
+    /// The duration.
     pub milliseconds: OperandIndex,
-    /// What is opened then.
+    /// The block to enter on a timeout. Without one, the command fails.
     pub otherwise: Option<BlockIndex>,
 }
 
-/// How often something is tried, and how long it rests between.
+/// A retry policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Retry {
-    /// At most so often in all.
+    /// The maximum number of attempts, including the first.
     pub attempts: u32,
-    /// The rest before each attempt but the first.
+    /// The backoff before each retry.
     pub backoff: Backoff,
 }
 
-/// What a block keeps on the value stack while it is open.
+/// The kind of a block, which determines the value that it holds on the stack while it is open.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(
-    missing_docs,
-    reason = "the line of a variant says what its parts are for"
-)]
+#[expect(missing_docs, reason = "each variant's comment describes its fields")]
 pub enum BlockKind {
-    /// A block that keeps nothing.
+    /// A block without a value.
     Plain,
-    /// Nothing; it can begin again.
+    /// A loop. It has no value.
     Loop,
-    /// Nothing; branches run inside it, until all have ended or the first of a race has.
+    /// A `parallel` or `race`, which contains only branches. It has no value.
     Parallel { race: bool },
-    /// Nothing; one of the branches of the block around it.
+    /// A branch of the enclosing `Parallel`. It has no value.
     Branch,
-    /// A state, with the name given by `as`.
+    /// A state, with its `as` name.
     State {
         handle: Handle,
         name: Option<String>,
@@ -249,33 +240,33 @@ pub enum BlockKind {
     Message { handle: Handle },
     /// The address of a child.
     Child { handle: Handle },
-    /// How often an attempt has failed. A failure inside it is tried again, or given to `otherwise`.
+    /// The failure count of an attempt. A failure inside it is retried or passed to `otherwise`.
     Attempt {
         handle: Handle,
         retry: Option<Retry>,
         otherwise: Option<BlockIndex>,
     },
-    /// What an attempt failed with.
+    /// The error passed to an `otherwise` block.
     Failure { handle: Handle },
     /// The items of a loop over an array.
     Each { handle: Handle },
-    /// What a saga fails with, while its undos run.
+    /// The failure of a saga, while its undos run.
     Saga { handle: Handle },
-    /// Nothing; entered only when the saga around it fails.
+    /// An undo, entered only if its saga fails. It has no value.
     Undo { saga: BlockIndex },
-    /// The items of an array that wait, of which so many run at a time, and what the others gave. `results` is opened
-    /// with all of that at the end.
+    /// The pending items and the results of a concurrent loop, which runs `at_most` items at once. At the end,
+    /// `results` is entered with all results.
     Items {
         handle: Handle,
         at_most: u32,
         results: Option<BlockIndex>,
     },
-    /// One of the items of the block around it, in a branch of its own.
+    /// One item of the enclosing `Items`, in its own branch.
     Item { handle: Handle },
 }
 
 impl BlockKind {
-    /// The handle of the value that the block keeps, where it keeps one.
+    /// Returns the handle of the block's value, if it has one.
     pub fn handle(&self) -> Option<Handle> {
         match self {
             BlockKind::Plain
@@ -295,7 +286,7 @@ impl BlockKind {
         }
     }
 
-    /// Whether an operand can read the value that the block keeps.
+    /// Returns whether an operand can read the block's value.
     pub fn is_readable(&self) -> bool {
         matches!(
             self,
@@ -308,46 +299,43 @@ impl BlockKind {
         )
     }
 
-    /// Whether it is opened by a branch of its own.
+    /// Returns whether it runs in its own branch.
     pub fn is_branch(&self) -> bool {
         matches!(self, BlockKind::Branch | BlockKind::Item { .. })
     }
 
-    /// Whether all that stands in it runs in branches of its own.
+    /// Returns whether its contents run in child branches.
     pub fn has_branches(&self) -> bool {
         matches!(self, BlockKind::Parallel { .. } | BlockKind::Items { .. })
     }
 }
 
-/// A stretch of instructions that is entered at its start and left to its exit.
+/// A range of instructions with one entry and one exit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Block {
-    /// What it keeps.
+    /// Its kind.
     pub kind: BlockKind,
-    /// The block around it.
+    /// The enclosing block.
     pub parent: Option<BlockIndex>,
     /// The first instruction inside.
     pub start: u32,
-    /// The first instruction that is no longer inside.
+    /// The first instruction after it.
     pub end: u32,
-    /// Where it goes on after the block is left.
+    /// The instruction at which execution continues when the block is left.
     pub exit: u32,
-    /// How many values are on the stack when the block is entered: the place of its own value.
+    /// The stack height when the block is entered, which is the position of its own value.
     pub base: u32,
 }
 
-/// What an instruction is given. Parts are operands that come earlier in the code's table.
+/// An operand of an instruction. It can refer only to operands with lower indices.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[expect(
-    missing_docs,
-    reason = "the line of a variant says what its parts are for"
-)]
+#[expect(missing_docs, reason = "each variant's comment describes its fields")]
 pub enum Operand {
     /// A constant or a function.
     Value(Data),
-    /// The worker itself.
+    /// The address of the running instance.
     Myself,
-    /// Where its output goes.
+    /// The address of its outbox.
     Outbox,
     /// A spawned child.
     Child(Handle),
@@ -357,7 +345,7 @@ pub enum Operand {
     Keyed { name: String, key: OperandIndex },
     /// The value of a state or a message.
     Handle(Handle),
-    /// What the run was started with.
+    /// The `config` of the run.
     Config,
     /// A function of one operand.
     Read {
@@ -373,21 +361,21 @@ pub enum Operand {
     Array(Vec<OperandIndex>),
     /// An object of operands.
     Object(Vec<(Text, OperandIndex)>),
-    /// A time that a ref gives, which may be a text such as `"30s"`: its milliseconds.
+    /// A duration from a ref, converted to milliseconds if it is a string such as `"30s"`.
     Duration(OperandIndex),
-    /// A message with the key that the script gives its step.
+    /// A message with an explicit idempotency key.
     Step {
         message: OperandIndex,
         key: OperandIndex,
     },
-    /// Where runs of the worker wait until they may begin.
+    /// The address of the limiter at which the worker's runs wait for permission to start.
     Gate,
-    /// A message with the name that `as` gives its command, for migrations.
+    /// A message with the `as` name of its command, for migrations.
     Named { message: OperandIndex, name: String },
 }
 
 impl Operand {
-    /// The operands that it is made of.
+    /// Returns the operands that it refers to.
     pub fn parts(&self) -> Vec<OperandIndex> {
         match self {
             Operand::Keyed { key, .. } => vec![*key],

@@ -1,7 +1,6 @@
-//! Commands as instructions: what lowering makes of the commands of a script, and what a script says about its workers.
+//! The compiled form of a script's commands and worker options.
 //!
-//! Before: `compiler`, or a program from the log. After: `program`, which holds them, and `control`, which runs them.
-//! Guarantees: plain data; `verify` refuses what lowering would not make.
+//! These types are plain data. `verify` rejects any code that the compiler would not produce.
 
 pub mod code;
 pub mod instruction;

@@ -1,73 +1,75 @@
-//! The options of `act`: whether a worker is a daemon, has keys, may be reused, how it restarts, when and by
-//! what it is started, and how long it and its history are kept.
+//! The options of `act`.
 //!
-//! The build stage reads them from the script; whoever hosts instances acts on them. The backoff of a
-//! restart is computed here so that every host agrees on it.
+//! The build stage reads them from the script, and the host acts on them. The restart backoff is computed here so that
+//! all hosts agree on it.
 
 use crate::commands::schedule::Schedule;
 use crate::data::Data;
 use crate::text::distance;
 use serde::{Deserialize, Serialize};
 
-/// What `act`'s second argument says, with defaults filled in.
+/// The options of a worker, with defaults filled in.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct WorkerOptions {
-    /// Starts when deployed (without `key`) or on the first message to a key, and again after its end.
+    /// Whether it is a daemon, which starts on deployment (or, with `key`, on the first message to a key) and again
+    /// after it ends.
     pub daemon: bool,
-    /// The function from a message to the key of the instance that takes it.
+    /// The function that maps a message to the key of its instance.
     pub key: Option<Data>,
-    /// What a message to an ended instance does.
+    /// The handling of a message to an instance that has ended.
     pub reuse: Reuse,
-    /// What happens after a failure.
+    /// The handling of a failure.
     pub restart: Restart,
-    /// When runs are started by the clock.
+    /// The schedule on which runs start.
     pub schedule: Option<Schedule>,
-    /// What is heard on the bus.
+    /// The subject or stream from which it receives messages.
     pub subscribe: Option<Subscription>,
-    /// After how long without a message an instance ends, in milliseconds; none: what the host says.
+    /// The time in milliseconds without a message after which an instance ends. `None` uses the host's default.
     pub idle_ms: Option<u64>,
-    /// How long the history of an ended run is kept, in milliseconds; none: what the host says.
+    /// The time in milliseconds for which the history of an ended run is retained. `None` uses the host's default.
     pub retention_ms: Option<u64>,
-    /// Whether it is a reactive function: it takes no messages, and is made by who reads it.
+    /// Whether it is a reactive function, which receives no messages and is started by its readers.
     pub reactive: bool,
 }
 
 impl WorkerOptions {
-    /// Whether messages to the bare name are spread over instances by a key.
+    /// Returns whether it has a `key` function, which routes messages to instances.
     pub fn keyed(&self) -> bool {
         self.key.is_some()
     }
 }
 
-/// What a worker hears on the bus.
+/// A worker's subscription on the bus.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Subscription {
-    /// A subject, perhaps with wildcards. Each message is heard at most once.
+    /// A subject, possibly with wildcards. Each message is processed at most once.
     Subject(String),
-    /// A stream of JetStream. Each message is heard once.
+    /// A JetStream stream. Each message is processed exactly once.
     Stream(String),
 }
 
 impl Subscription {
-    /// Reads `orders.>` or `jetstream:ORDERS`.
+    /// Parses a subscription such as `orders.>` or `jetstream:ORDERS`.
     ///
     /// # Errors
     ///
-    /// What is wrong with it, in the words of a hint.
+    /// Returns a hint on how to correct it.
     pub fn parse(text: &str) -> Result<Subscription, &'static str> {
         if let Some(stream) = text.strip_prefix("jetstream:") {
             let valid = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
             return if !stream.is_empty() && stream.len() <= 255 && stream.bytes().all(valid) {
                 Ok(Subscription::Stream(stream.to_owned()))
             } else {
-                Err("name the stream with letters, digits, `_` and `-`: `jetstream:ORDERS`")
+                Err(
+                    "use only letters, digits, `_` and `-` in a stream name, as in `jetstream:ORDERS`",
+                )
             };
         }
         if let Some((before, _)) = text.split_once(':')
             && distance(before.trim(), "jetstream") <= 2
         {
             return Err(
-                "a stream has small letters before its name, and no blank: `jetstream:ORDERS`",
+                "write the prefix in lower case and without spaces, as in `jetstream:ORDERS`",
             );
         }
         let tokens: Vec<&str> = text.split('.').collect();
@@ -83,82 +85,82 @@ impl Subscription {
         };
         if text.len() > 255 || !tokens.iter().enumerate().all(valid) {
             return Err(
-                "write words with dots between, `*` for any word and `>` for any rest: `orders.>`",
+                "separate tokens with dots; `*` matches one token and `>` all remaining ones, as in `orders.>`",
             );
         }
-        // What nodes say to each other, and the bus to its clients, is nobody's input.
+        // Workers must not receive the internal traffic of the cluster or of NATS.
         if matches!(tokens[0], "*" | ">" | "troupe" | "_INBOX") || tokens[0].starts_with('$') {
             return Err(
-                "the first word has to be one of your own, not a wildcard, `troupe` or `$…`",
+                "the first token cannot be a wildcard, `troupe` or `_INBOX`, or start with `$`",
             );
         }
         Ok(Subscription::Subject(text.to_owned()))
     }
 }
 
-/// What a message to an ended instance does.
+/// The handling of a message to an instance that has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reuse {
     /// It starts a new run.
     Restart,
-    /// It is a dead letter.
+    /// It becomes a dead letter.
     Reject,
 }
 
-/// What happens after a failure.
+/// The handling of a failed run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restart {
-    /// Whether a failed instance goes on.
+    /// Whether it restarts.
     pub policy: RestartPolicy,
-    /// Where it goes on.
+    /// The position at which it resumes.
     pub from: RestartFrom,
-    /// How long it rests before.
+    /// The delay before a restart.
     pub backoff: Backoff,
-    /// How many failures in a row, without a successful turn between, leave it failed.
+    /// The number of consecutive failures after which it stays failed.
     pub attempts: u32,
 }
 
-/// Whether a failed instance goes on.
+/// Whether a failed run restarts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RestartPolicy {
     /// It stays failed.
     Never,
-    /// It goes on after a script error or `fail`.
+    /// It restarts after a script error or `fail`.
     OnFailure,
 }
 
-/// Where a restarted instance goes on.
+/// The position at which a restarted run resumes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RestartFrom {
-    /// At the wait at which the failing turn began, with the state it had there.
+    /// The wait at which the failed turn started, with the state that the run had there.
     Wait,
-    /// At the beginning, with the configuration of the run.
+    /// The start, with the run's `config`.
     Start,
 }
 
-/// The rest before a restart: `first_ms * factor ^ (attempt - 1)`, at most `max_ms`.
+/// An exponential backoff: `first_ms * factor ^ (attempt - 1)`, capped at `max_ms`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Backoff {
-    /// Before the first restart, in milliseconds.
+    /// The first delay, in milliseconds.
     pub first_ms: u64,
-    /// By how much each further rest is longer; 1 keeps it constant.
+    /// The factor between successive delays. 1 keeps the delay constant.
     pub factor: u32,
-    /// The longest rest, in milliseconds.
+    /// The maximum delay, in milliseconds.
     pub max_ms: u64,
 }
 
-/// Daemons rest 100 ms at first, twice as long after each failure, a minute at most.
+/// The default backoff, which starts at 100 ms and doubles up to one minute.
 pub const DEFAULT_BACKOFF: Backoff = Backoff {
     first_ms: 100,
     factor: 2,
     max_ms: 60_000,
 };
 
-/// How many failures in a row a daemon survives.
+/// The default number of consecutive failures after which a daemon stays failed.
 pub const DEFAULT_ATTEMPTS: u32 = 10;
 
 impl Backoff {
-    /// The rest before restart number `attempt` (1 for the first), in milliseconds.
+    /// Returns the delay in milliseconds before retry number `attempt`, counting from 1.
     pub fn rest_ms(&self, attempt: u32) -> u64 {
         let mut rest = self.first_ms;
         for _ in 1..attempt.min(64) {
@@ -172,7 +174,7 @@ impl Backoff {
 }
 
 impl Restart {
-    /// The rest before the next restart after `failures` failures in a row, or nothing when it stays failed.
+    /// Returns the delay before a restart after `failures` consecutive failures, or `None` if the run stays failed.
     pub fn rest_after_ms(&self, failures: u32) -> Option<u64> {
         (self.policy == RestartPolicy::OnFailure && failures < self.attempts)
             .then(|| self.backoff.rest_ms(failures))
@@ -180,7 +182,7 @@ impl Restart {
 }
 
 impl WorkerOptions {
-    /// What holds where the script says nothing.
+    /// Returns the default options.
     pub fn defaults(daemon: bool, keyed: bool) -> WorkerOptions {
         let reuse = if daemon || keyed {
             Reuse::Restart
@@ -212,10 +214,11 @@ impl WorkerOptions {
     }
 }
 
-/// How a time is written as a text, in errors.
+/// Example durations, for error messages.
 pub const DURATION_FORMS: &str = "\"30d\", \"12h\", \"90m\", \"10s\" or \"500ms\"";
 
-/// Reads a time such as `"30d"`, `"12h"`, `"90m"`, `"10s"` or `"500ms"`, in milliseconds; 100 years at most.
+/// Parses a duration such as `"30d"`, `"12h"`, `"90m"`, `"10s"` or `"500ms"` into milliseconds. The maximum is 100
+/// years.
 pub fn duration_ms(text: &str) -> Option<u64> {
     let digits = text.find(|character: char| !character.is_ascii_digit())?;
     let (number, unit) = text.split_at(digits);

@@ -1,4 +1,4 @@
-//! What can be derived from control code about sagas: the step that an undo belongs to, and the values that it reads.
+//! Static analysis of sagas: the step that an undo belongs to, and the values that the undo reads.
 
 use std::ops::Range;
 
@@ -7,10 +7,10 @@ use super::instruction::{BlockIndex, BlockKind, Handle, Instruction, Operand, Op
 use crate::source::Sources;
 
 impl ControlCode {
-    /// The instructions of the step whose undo is recorded at `record`.
+    /// Returns the instructions of the step whose undo is recorded at `record`.
     ///
-    /// Programs do not mark where the first argument of `compensate` begins. If it is written in place, its
-    /// instructions are those whose spans lie in the span of `compensate`. Otherwise this is the preceding command.
+    /// Programs do not mark where the first argument of `compensate` starts. If it is written inline, its instructions
+    /// are those whose spans lie within the span of `compensate`. Otherwise the step is the preceding command.
     pub(crate) fn compensated_step(&self, sources: &Sources, record: u32) -> Range<u32> {
         let Some(outer) = self.spans.get(record as usize) else {
             return record..record;
@@ -27,7 +27,7 @@ impl ControlCode {
         written_in_place.min(self.start_of_previous(record))..record
     }
 
-    /// Where the command before the undo at `record` begins; `record` if there is none in the same block.
+    /// Returns the start of the command before the undo at `record`, or `record` if there is none in the same block.
     fn start_of_previous(&self, record: u32) -> u32 {
         let undo = self.blocks.iter().find(|block| block.start == record + 1);
         let parent = undo.and_then(|undo| undo.parent);
@@ -46,7 +46,7 @@ impl ControlCode {
         openers.chain(simple).min().unwrap_or(record)
     }
 
-    /// The innermost step with an undo that contains an instruction. Its range ends at the record of the undo.
+    /// Returns the innermost step with an undo that contains an instruction. Its range ends at the `UndoRecord`.
     pub(crate) fn compensated_step_at(&self, sources: &Sources, at: u32) -> Option<Range<u32>> {
         let later = (at..).zip(self.instructions.get(at as usize..)?);
         let records = later.filter(|(_, next)| matches!(next, Instruction::UndoRecord { .. }));
@@ -54,7 +54,7 @@ impl ControlCode {
         steps.find(|step| step.contains(&at))
     }
 
-    /// The instructions in a range, with their indexes.
+    /// Iterates over the instructions in a range, with their indices.
     pub(crate) fn range(&self, range: Range<u32>) -> impl Iterator<Item = (u32, &Instruction)> {
         let instructions = self
             .instructions
@@ -62,7 +62,7 @@ impl ControlCode {
         range.zip(instructions.unwrap_or_default())
     }
 
-    /// Whether a command in a block may read the value of a handle.
+    /// Returns whether a command in a block may read the value of a handle.
     pub(crate) fn reads(&self, block: BlockIndex, handle: Handle) -> bool {
         let Some(block) = self.blocks.get(block.0 as usize) else {
             return true;
@@ -87,7 +87,7 @@ impl ControlCode {
 }
 
 impl Instruction {
-    /// Whether it sends a message or starts a child.
+    /// Returns whether it sends a message or starts a child.
     pub(crate) const fn has_effect(&self) -> bool {
         matches!(
             self,
@@ -98,7 +98,7 @@ impl Instruction {
         )
     }
 
-    /// The operands that it may evaluate in a run.
+    /// Iterates over the operands that it may evaluate in a run.
     fn operands(&self) -> impl Iterator<Item = OperandIndex> {
         use Instruction as I;
         let time = |timeout: &Option<super::instruction::Timeout>| {

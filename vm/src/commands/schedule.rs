@@ -1,11 +1,8 @@
-//! The option `schedule` of `act`: at which times runs are started.
+//! The `schedule` option of `act`, which computes the times at which runs start.
 //!
-//! Before it: the text of the script, which `text` reads. After it: whoever hosts instances asks for the next time.
-//! Guarantees: pure; the zones are those of one table that is compiled in, so every replica computes the
-//! same times. Leaves to others: waking up, and starting runs.
-//!
-//! The text is that of cron: minute, hour, day of the month, month, day of the week, with what most crons
-//! have beyond that (`@daily`, names, steps, `L`, `W`, `#`), in UTC or after `TZ=Zone/Name `.
+//! A schedule is a cron expression (minute, hour, day of month, month, day of week) with the common extensions:
+//! `@daily`, names, steps, `L`, `W` and `#`. It is in UTC unless it starts with `TZ=Zone/Name`. The time zone database
+//! is compiled in, so every replica computes the same times.
 
 mod causes;
 mod clocks;
@@ -21,47 +18,47 @@ use serde::{Deserialize, Serialize};
 pub use text::ScheduleError;
 use text::Times;
 
-/// When runs are started.
+/// A cron schedule with its options.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "stored::Stored", into = "stored::Stored")]
 pub struct Schedule {
-    /// As programs hold it: what the script has, with `CLOCK=` for `TZ=` where each time of the clock on the wall is
-    /// taken once. Programs that were compiled before that was there go on with the times that they had.
+    /// The stored expression. It has `CLOCK=` instead of `TZ=` if each wall-clock time fires once across daylight
+    /// saving changes. Programs compiled before that rule keep `TZ=` and their previous times.
     pub text: String,
-    /// What becomes of times that have passed while nothing could be started.
+    /// The handling of times that passed while no run could be started.
     pub missed: Missed,
-    /// What becomes of a time at which a run of an earlier time still works.
+    /// The handling of a time at which an earlier run is still active.
     pub overlap: Overlap,
 }
 
-/// What becomes of a time at which a run of an earlier time still works.
+/// The handling of a scheduled time at which an earlier run is still active.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Overlap {
-    /// It starts a run all the same.
+    /// Start another run.
     #[default]
     Allow,
-    /// It is left out.
+    /// Skip the time.
     Skip,
 }
 
-/// What becomes of times that have passed while nothing could be started.
+/// The handling of scheduled times that passed while no run could be started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Missed {
-    /// They are left out.
+    /// Skip them.
     #[default]
     Skip,
-    /// One run makes up for them: that of the latest time.
+    /// Start one run, for the latest time.
     One,
-    /// A run for each.
+    /// Start a run for each.
     All,
 }
 
 impl Schedule {
-    /// Reads the text of a script; its next time after the beginning of 2000 has to exist.
+    /// Parses the schedule of a script.
     ///
     /// # Errors
     ///
-    /// A text that is no schedule, or one that never comes.
+    /// Fails if the expression is invalid, or matches no time after the start of 2000.
     pub fn parse(text: &str, missed: Missed) -> Result<Schedule, ScheduleError> {
         let text = text::of_script(text)?;
         let schedule = Schedule {
@@ -73,11 +70,11 @@ impl Schedule {
         Ok(schedule)
     }
 
-    /// Checks what a program holds.
+    /// Validates a stored schedule.
     ///
     /// # Errors
     ///
-    /// It is no schedule, or one that never comes.
+    /// Fails if the expression is invalid, or matches no time after the start of 2000.
     pub fn check(&self) -> Result<(), ScheduleError> {
         const BEGINNING_OF_2000_MS: u64 = 946_684_800_000;
         let times = text::read(&self.text)?;
@@ -87,26 +84,26 @@ impl Schedule {
         }
     }
 
-    /// As the script has it.
+    /// Returns the expression as the script wrote it.
     #[must_use]
     pub fn cron(&self) -> String {
         text::shown(&self.text)
     }
 
-    /// The first time after `after_ms`, in milliseconds since 1970; none where no more comes.
+    /// Returns the first scheduled time after `after_ms`, in milliseconds since 1970.
     #[must_use]
     pub fn next_after(&self, after_ms: u64) -> Option<u64> {
         text::read(&self.text).ok()?.next_after(after_ms)
     }
 
-    /// The last time until `until_ms` and including it; none where there was none since 1970.
+    /// Returns the last scheduled time at or before `until_ms`, if there is one since 1970.
     #[must_use]
     pub fn last_until(&self, until_ms: u64) -> Option<u64> {
         text::read(&self.text).ok()?.last_until(until_ms)
     }
 
-    /// If its zone is an abbreviation that people also use for a place with daylight saving time: the abbreviation, that
-    /// place, and an unambiguous name for the fixed offset.
+    /// Detects a fixed-offset zone whose abbreviation is also used for a region with daylight saving time. Returns the
+    /// abbreviation, that region, and an unambiguous name for the fixed offset.
     #[must_use]
     pub fn ambiguous_zone(&self) -> Option<(&'static str, &'static str, &'static str)> {
         match text::read(&self.text).ok()?.zone.name() {
@@ -116,7 +113,7 @@ impl Schedule {
         }
     }
 
-    /// Whether it names days of the month and days of the week. Cron takes days that are either.
+    /// Returns whether it restricts both the day of month and the day of week, in which case cron matches either.
     #[must_use]
     pub fn takes_either_day(&self) -> bool {
         let times = text::read(&self.text);
@@ -154,7 +151,7 @@ impl Times {
     }
 }
 
-/// Reads the five fields of a cron, or a name for them.
+/// Parses a five-field cron expression or an alias such as `@daily`.
 fn parse(pattern: &str) -> Option<Cron> {
     let parser = CronParser::builder()
         .seconds(Seconds::Disallowed)
@@ -163,7 +160,7 @@ fn parse(pattern: &str) -> Option<Cron> {
     parser.parse(pattern).ok()
 }
 
-/// How a time is written in the key of the run that is started at it: `2026-11-25T06:00:00Z`.
+/// Formats a scheduled time for the key of its run, as in `2026-11-25T06:00:00Z`.
 #[must_use]
 pub fn tick_name(time_ms: u64) -> String {
     match instant(time_ms) {

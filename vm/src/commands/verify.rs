@@ -1,8 +1,7 @@
-//! Checks control code before it runs: targets, nesting, operands, handles.
+//! Verifies control code before it runs.
 //!
-//! Before it: lowering, or bytes from the log. After it: the machine, which then never meets a wrong
-//! index, a block left that is not open, or a handle outside its block. Functions inside operands are
-//! checked by the verifier of the expression level.
+//! Verified code has no index out of range, never leaves a block that is not open, and uses handles only inside their
+//! blocks. `bytecode::verify` checks the functions in its operands.
 
 mod checker;
 mod nesting;
@@ -11,17 +10,17 @@ use super::instruction::{Block, BlockIndex, BlockKind, Handle, Instruction, Oper
 use crate::commands::code::{ControlCode, Layout};
 use checker::Checker;
 
-/// What is wrong with control code; never the fault of a script.
+/// Invalid control code. This indicates a compiler bug or corruption, never an error in a script.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("control code at instruction {instruction}: {what}")]
 pub struct ControlError {
-    /// The instruction that is wrong.
+    /// The index of the invalid instruction.
     pub instruction: u32,
-    /// What is wrong.
+    /// The problem.
     pub what: &'static str,
 }
 
-/// How deep operands may nest; lowering stays below it.
+/// The maximum nesting depth of operands. The compiler stays below it.
 pub const OPERAND_DEPTH_MAX: u32 = 256;
 
 /// Checks the code of one worker of a program with `worker_count` workers.
@@ -30,7 +29,7 @@ pub fn verify(code: &ControlCode, worker_count: usize) -> Result<Layout, Control
     if count == 0 || count >= u32::MAX as usize || code.spans.len() != count {
         return Err(error(
             0,
-            "it has no instructions, or places for another number of them",
+            "there are no instructions, or their number differs from that of the spans",
         ));
     }
     let handles = handles(code)?;
@@ -47,7 +46,7 @@ pub fn verify(code: &ControlCode, worker_count: usize) -> Result<Layout, Control
         }
         for opened in opened_at(code, at) {
             if code.blocks[opened.0 as usize].parent != open.last().copied() {
-                return Err(error(at, "a block does not stand in its parent"));
+                return Err(error(at, "a block is not nested in its parent"));
             }
             open.push(opened);
         }
@@ -75,7 +74,7 @@ fn end_of(code: &ControlCode, block: BlockIndex) -> u32 {
         .map_or(0, |block| block.end)
 }
 
-/// The blocks whose inside begins at an instruction, outermost first. Blocks are numbered in the order of their starts.
+/// Iterates over the blocks that start at an instruction, outermost first. Blocks are sorted by their start.
 fn opened_at(code: &ControlCode, at: u32) -> impl Iterator<Item = BlockIndex> {
     let first = code.blocks.partition_point(|block| block.start < at);
     let last = code.blocks.partition_point(|block| block.start <= at);
@@ -103,12 +102,12 @@ fn check_blocks(code: &ControlCode) -> Result<(), ControlError> {
     let count = code.instructions.len() as u32;
     let mut start = 0;
     for (index, block) in code.blocks.iter().enumerate() {
-        // An entering instruction stands before the first instruction inside; one that leaves is the last.
+        // The instruction that enters a block precedes its start, and the one that leaves it is its last.
         let ordered = 0 < block.start && start <= block.start && block.start < block.end;
         if !ordered || block.end > count || block.exit >= count {
             return Err(error(
                 block.start,
-                "a block has no extent, or ends outside the code",
+                "a block is empty or ends outside the code",
             ));
         }
         start = block.start;
@@ -135,7 +134,7 @@ fn check_blocks(code: &ControlCode) -> Result<(), ControlError> {
         Some(Instruction::TaskComplete { .. } | Instruction::TaskFail { .. }) => Ok(()),
         _ => Err(error(
             count - 1,
-            "the code does not end with the end of the run",
+            "the last instruction is not the end of the run",
         )),
     }
 }
@@ -143,7 +142,7 @@ fn check_blocks(code: &ControlCode) -> Result<(), ControlError> {
 fn check_parent(code: &ControlCode, index: usize, block: &Block) -> Result<(), ControlError> {
     let Some(parent) = block.parent else {
         return if block.kind.is_branch() {
-            Err(error(block.start, "a branch stands outside a parallel"))
+            Err(error(block.start, "a branch is outside a parallel block"))
         } else if block.base == 0 {
             Ok(())
         } else {
@@ -159,7 +158,10 @@ fn check_parent(code: &ControlCode, index: usize, block: &Block) -> Result<(), C
     };
     let base = outer.base + u32::from(outer.kind.handle().is_some());
     if block.start < outer.start || block.end > outer.end || block.base != base {
-        return Err(error(block.start, "a block does not fit its parent"));
+        return Err(error(
+            block.start,
+            "a block's range or base does not match its parent",
+        ));
     }
     let is_of_its_kind = match outer.kind {
         BlockKind::Parallel { .. } => block.kind == BlockKind::Branch,
@@ -169,13 +171,13 @@ fn check_parent(code: &ControlCode, index: usize, block: &Block) -> Result<(), C
     if !is_of_its_kind {
         return Err(error(
             block.start,
-            "a branch stands outside a parallel, or something else inside one",
+            "a branch is outside a parallel block, or a parallel block contains something other than branches",
         ));
     }
     Ok(())
 }
 
-/// Parts come before what they are parts of, so that there are no cycles; the depth is bounded.
+/// Checks that operands refer only to earlier ones, which rules out cycles, and that their depth is bounded.
 fn check_operands(operands: &[Operand]) -> Result<(), ControlError> {
     let mut depths: Vec<u32> = Vec::with_capacity(operands.len());
     for operand in operands {
@@ -187,7 +189,7 @@ fn check_operands(operands: &[Operand]) -> Result<(), ControlError> {
             depth = depth.max(inner + 1);
         }
         if depth > OPERAND_DEPTH_MAX {
-            return Err(error(0, "an operand is nested too deep"));
+            return Err(error(0, "an operand is nested too deeply"));
         }
         depths.push(depth);
     }

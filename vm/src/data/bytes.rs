@@ -1,7 +1,4 @@
-//! Reads a byte string of any serde format that has them.
-//!
-//! Before: the postcard encoding of programs and workers. After: `Data` and `Text`, which bound and
-//! check what they read themselves.
+//! Deserialises a byte string from any serde format. The callers validate its contents.
 
 use std::fmt;
 

@@ -1,7 +1,7 @@
-//! The binary form of data, for snapshots, programs and envelopes.
+//! The binary encoding of data, for snapshots, programs and envelopes.
 //!
-//! Guarantees: canonical (equal data, equal bytes); reading is bounded in depth and size, never
-//! panics, and refuses what writing would not have made. A version byte belongs to the containers.
+//! It is canonical: equal values have equal bytes. Decoding is bounded in depth and size and never panics. The
+//! enclosing format carries the version.
 
 use std::sync::Arc;
 
@@ -12,30 +12,30 @@ use super::{Address, Capture, DEPTH_MAX, Data, ErrorKind, FunctionIndex, Propert
 use crate::regex::Flags;
 use crate::text::{Text, Units};
 
-/// Why bytes are no data.
+/// The reason why bytes are not valid data. Its text can be stored in a failure, so it must not change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum DecodeError {
     /// The bytes end in the middle of a value.
     #[error("the data ends in the middle of a value")]
     Truncated,
-    /// A tag, length or number that is never written.
+    /// A tag, length or number is invalid.
     #[error("the data holds a byte that is never written")]
     Malformed,
-    /// Deeper than any value may be.
+    /// The value is nested too deeply.
     #[error("the data nests too deep")]
     TooDeep,
-    /// Bytes are left over behind the value.
+    /// There are bytes after the value.
     #[error("the data has bytes behind its end")]
     Trailing,
 }
 
-/// Most messages take less.
+/// The initial buffer size, which fits most messages.
 const USUAL_BYTES: usize = 64;
 
-/// What is written.
+/// The output of the encoder.
 struct Out {
     bytes: Vec<u8>,
-    /// Whether texts are written as UTF-8 where that is shorter.
+    /// Whether strings are written as UTF-8 if that is shorter.
     is_compact: bool,
 }
 
@@ -54,13 +54,13 @@ impl std::ops::DerefMut for Out {
 }
 
 impl Data {
-    /// The binary form.
+    /// Encodes the value.
     pub fn encode(&self) -> Vec<u8> {
         self.encode_as(false)
     }
 
-    /// The binary form in fewer bytes: a text with one letter beyond ASCII takes half of them. Programs before version 2
-    /// of `semantics` do not read it.
+    /// Encodes the value with strings as UTF-8 if that is shorter, which halves a mostly ASCII string. Nodes that
+    /// support only semantics 1 cannot decode this.
     pub fn encode_compact(&self) -> Vec<u8> {
         self.encode_as(true)
     }
@@ -72,7 +72,7 @@ impl Data {
         out.bytes
     }
 
-    /// Reads the binary form; all bytes must be used.
+    /// Decodes a value, which must span all bytes.
     pub fn decode(bytes: &[u8]) -> Result<Data, DecodeError> {
         let mut reader = Reader { rest: bytes };
         let data = reader.data(0)?;
@@ -93,7 +93,7 @@ fn write_count(count: usize, out: &mut Vec<u8>) {
 }
 
 fn write_text(text: &Text, out: &mut Vec<u8>) {
-    // The lowest bit says whether the units are bytes or pairs of bytes.
+    // The lowest bit tells one-byte units from two-byte units.
     match text.units() {
         Units::Ascii(ascii) => {
             write_count(ascii.len() << 1, out);
@@ -107,7 +107,7 @@ fn write_text(text: &Text, out: &mut Vec<u8>) {
     }
 }
 
-/// A text as UTF-8, where it is shorter so.
+/// Returns a string as UTF-8 if that is shorter.
 fn shorter(text: &Text) -> Option<String> {
     let Units::Wide(wide) = text.units() else {
         return None;
@@ -205,7 +205,7 @@ fn write(data: &Data, out: &mut Out) {
 }
 
 fn write_number(number: f64, out: &mut Vec<u8>) {
-    // Small whole numbers are common and take two bytes.
+    // Small integers are common, and take as little as two bytes.
     if number.fract() == 0.0 && (0.0..1e15).contains(&number) && number.is_sign_positive() {
         out.push(4);
         write_count(number as usize, out);
@@ -290,8 +290,7 @@ impl<'a> Reader<'a> {
         Err(DecodeError::Malformed)
     }
 
-    /// A count of things that take a byte or more each, so that it cannot ask for more memory
-    /// than the input justifies.
+    /// Reads a count of elements that take at least one byte each, so that allocation is bounded by the input size.
     fn length(&mut self) -> Result<usize, DecodeError> {
         let count = self.count()?;
         if count > self.rest.len() {
@@ -341,7 +340,7 @@ impl<'a> Reader<'a> {
     }
 
     fn table(&mut self, depth: u16) -> Result<PropertyTable<Data>, DecodeError> {
-        // What is asked for stays in proportion to the input: a property takes two bytes.
+        // A property takes at least two bytes, which bounds allocation by the input size.
         let count = self.count()?;
         if count > self.rest.len() / 2 {
             return Err(DecodeError::Truncated);

@@ -1,8 +1,8 @@
-//! Data in the messages of errors.
+//! Describes values in error messages.
 
 use super::{Data, ErrorKind};
 
-/// A value in an error message: its kind, and what it is where that is short.
+/// Returns the type of a value and up to 40 characters of its contents.
 pub fn describe(value: &Data) -> String {
     let kind = match value {
         Data::Undefined => return "undefined".to_owned(),

@@ -1,7 +1,7 @@
-//! Equality and hash of data: one canonical meaning for tests, deduplication and state hashes.
+//! Equality and hashing of data, for deduplication, state hashes and tests.
 //!
-//! Guarantees: equal values have equal encodings. NaN equals NaN; 0 and -0 differ, as do objects
-//! whose properties stand in another order (a script can see both).
+//! Equal values have equal encodings. NaN equals NaN. 0 and -0 differ, as do objects with a different property order,
+//! because a script can observe both.
 
 use super::{Capture, Data};
 
@@ -59,7 +59,7 @@ impl PartialEq for Capture {
 impl Eq for Data {}
 
 impl Data {
-    /// A hash of the canonical encoding.
+    /// Returns the hash of the canonical encoding.
     pub fn hash(&self) -> [u8; 32] {
         *blake3::hash(&self.encode()).as_bytes()
     }

@@ -1,35 +1,34 @@
-//! Where a key is among the entries of a map or set.
+//! The open-addressing hash index of maps and sets.
 //!
-//! Before: `KeyedEntries`, and maps and sets that are data. Guarantees: places by hash, in open addressing;
-//! frozen data keeps what it was made with, and makes it when first asked for where it was read; it
-//! never shows.
+//! A frozen map keeps the index that it had on the heap. A decoded one builds its index on first use. Scripts cannot
+//! observe the index.
 
 use std::sync::{Arc, OnceLock};
 
-/// Hashes and places.
+/// A table from hashes to entry positions.
 #[derive(Clone, Debug)]
 pub(crate) struct Buckets {
-    /// The hash of a key, and behind it its place + 1; 0 where there is none.
+    /// The key's hash in the high half and its position + 1 in the low half, or 0 if the bucket is empty.
     words: Vec<u64>,
     used: usize,
 }
 
-/// The index of entries that may change.
+/// The index of a mutable map or set.
 #[derive(Clone, Debug, Default)]
 pub(crate) enum Index {
     #[default]
     None,
     Own(Buckets),
-    /// That of frozen data, as long as no key is added.
+    /// Shared with frozen data until a key is added.
     Shared(Arc<Buckets>),
 }
 
-/// The index of frozen entries, once somebody needed it.
+/// The lazily built index of a frozen map or set.
 #[derive(Debug, Default)]
 pub(crate) struct FrozenIndex(OnceLock<Arc<Buckets>>);
 
 impl Buckets {
-    /// An index of places by their hashes, with room for as many as is said.
+    /// Builds a table with the given capacity from positions and their hashes.
     pub(crate) fn of(places: impl Iterator<Item = (usize, u32)>, room: usize) -> Buckets {
         let mut buckets = Buckets {
             words: vec![0; (room * 2).next_power_of_two()],
@@ -41,7 +40,7 @@ impl Buckets {
         buckets
     }
 
-    /// Adds a place. False where there is no room for it.
+    /// Adds a position. Returns false if the table is full.
     pub(crate) fn add(&mut self, hash: u32, place: usize) -> bool {
         if self.used >= self.words.len() / 2 {
             return false;
@@ -56,7 +55,7 @@ impl Buckets {
         true
     }
 
-    /// The first place with this hash that is the one that is looked for.
+    /// Returns the first position that has this hash and satisfies the predicate.
     pub(crate) fn find(&self, hash: u32, is_it: impl Fn(usize) -> bool) -> Option<usize> {
         let mask = self.words.len() - 1;
         let mut at = hash as usize & mask;
@@ -80,7 +79,7 @@ impl Index {
         }
     }
 
-    /// The index, to add to it.
+    /// Returns the table for modification, copying it if it is shared.
     pub(crate) fn own(&mut self) -> Option<&mut Buckets> {
         if let Index::Shared(buckets) = self {
             *self = Index::Own(Buckets::clone(buckets));
@@ -91,7 +90,7 @@ impl Index {
         }
     }
 
-    /// The same for frozen data, which share it from now on.
+    /// Shares the index with frozen data.
     pub(crate) fn share(&mut self) -> FrozenIndex {
         *self = match std::mem::take(self) {
             Index::Own(buckets) => Index::Shared(Arc::new(buckets)),
@@ -105,7 +104,7 @@ impl Index {
 }
 
 impl FrozenIndex {
-    /// The index; made when first asked for.
+    /// Returns the index, building it on first use.
     pub(crate) fn get_or_make(&self, make: impl FnOnce() -> Buckets) -> &Arc<Buckets> {
         self.0.get_or_init(|| Arc::new(make()))
     }

@@ -1,34 +1,33 @@
-//! Text from outside, as people and programs save it.
+//! Decodes external text: files, standard input, request bodies and service replies.
 //!
-//! Before: the bytes of a file, of standard input, of a request's body, of a service's answer. After: JSON, scripts,
-//! settings. Guarantees: a byte-order mark is no part of the text; UTF-16 is read where its mark says so; bytes that
-//! are neither are refused with their place, and never guessed at.
+//! The input must be UTF-8, or UTF-16 with a byte order mark. The mark is removed. Other encodings are rejected, never
+//! guessed.
 
 use std::borrow::Cow;
 
 use thiserror::Error;
 
-/// Bytes that are no text.
+/// The reason why bytes are not valid text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum NotText {
-    /// Another encoding, or none.
-    #[error("byte {} is 0x{byte:02X}, which is no UTF-8: save the text as UTF-8", offset + 1)]
+    /// Invalid UTF-8.
+    #[error("byte {} (0x{byte:02X}) is not valid UTF-8; save the text as UTF-8", offset + 1)]
     Byte {
-        /// Where the first of them is.
+        /// The offset of the first invalid byte.
         offset: usize,
-        /// What it is.
+        /// Its value.
         byte: u8,
     },
-    /// It begins as UTF-16 does, and does not go on so.
-    #[error("the text begins as UTF-16 and is none: save it as UTF-8")]
+    /// Invalid UTF-16 after a UTF-16 byte order mark.
+    #[error("the text has a UTF-16 byte order mark but is not valid UTF-16; save it as UTF-8")]
     Pairs,
 }
 
-/// The text that some bytes are.
+/// Decodes bytes as text.
 ///
 /// # Errors
 ///
-/// They are neither UTF-8 nor UTF-16 with a mark.
+/// Fails unless they are UTF-8, or UTF-16 with a byte order mark.
 pub fn decode_text(bytes: &[u8]) -> Result<Cow<'_, str>, NotText> {
     match bytes {
         [0xff, 0xfe, pairs @ ..] => of_pairs(pairs, u16::from_le_bytes),

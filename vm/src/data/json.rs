@@ -1,8 +1,7 @@
-//! JSON to data and back, by the rules of ECMAScript's `JSON`.
+//! Converts between JSON and data, following ECMAScript's `JSON`.
 //!
-//! Before: requests, message bodies, `JSON.parse`. After: data; or text for people and programs.
-//! Guarantees: depth and size are bounded while reading; numbers are written as JavaScript writes
-//! them; an address is `{ "$address": "NAME/KEY" }`, both ways, where the caller asks for it.
+//! Depth and size are bounded during parsing. Numbers are formatted as in JavaScript. An address is written as `{
+//! "$address": "NAME/KEY" }`, and parsed from that form if the caller asks for it.
 
 mod exact;
 mod read;
@@ -18,47 +17,46 @@ pub(crate) use exact::first_exact_json;
 pub(crate) use read::{Make, read_json};
 pub use read::{parse_foreign_json, parse_json};
 
-/// Every whole number below it is a double.
+/// 2^53. Every integer below it is exactly representable as a double.
 const EXACT_MAX: f64 = 9_007_199_254_740_992.0;
 
-/// Whether a whole number is what its nearest double is written as: by JavaScript, which writes the shortest digits
-/// that lead back to it, or by languages that write all of them.
+/// Returns whether an integer literal is how its nearest double is printed, either by JavaScript (shortest digits) or
+/// by a language that prints all digits.
 pub fn is_exact(number: &str, nearest: f64) -> bool {
     is_written_as(number, nearest) || format!("{nearest:.0}") == number
 }
 
-/// Whether JavaScript writes the nearest double of a whole number with the same digits.
+/// Returns whether JavaScript prints the nearest double of an integer literal with the same digits.
 fn is_written_as(number: &str, nearest: f64) -> bool {
     nearest.abs() < EXACT_MAX || number_to_text(nearest).as_ascii() == Some(number)
 }
 
-/// Why a text is no JSON, or none that is accepted.
+/// The reason why JSON is invalid or was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{message} at offset {offset}")]
 pub struct JsonError {
-    /// Offset in bytes of the text that was read.
+    /// The byte offset in the input.
     pub offset: usize,
-    /// What was expected or found there.
+    /// The problem.
     pub message: String,
-    /// Whether nothing is wrong with it but its size.
+    /// Whether it exceeded the size limit.
     pub too_large: bool,
 }
 
 impl Data {
-    /// Reads JSON as a message body or config: `{ "$address": … }` becomes an address, and other
-    /// keys of the top level that begin with `$` are refused.
+    /// Parses a message body or `config`. `{ "$address": … }` becomes an address, and other top-level keys that start
+    /// with `$` are rejected.
     pub fn from_json(text: &str, limits: &Limits) -> Result<Data, JsonError> {
         parse_json(text, limits, true)?.without_reserved_keys()
     }
 
-    /// The same of what someone sends or types now and can mend: a whole number that no number of the language is
-    /// equal to is refused, not rounded.
+    /// Like `from_json`, but rejects an integer that would be rounded. Use it for input that the sender can correct.
     pub fn from_exact_json(text: &str, limits: &Limits) -> Result<Data, JsonError> {
         exact::parse_exact_json(text, limits)?.without_reserved_keys()
     }
 
-    /// Refuses keys of the top level that have a meaning of their own in JSON. `$schema` is allowed, because
-    /// third parties put it into their events.
+    /// Rejects top-level keys that start with `$`. `$schema` is allowed, because third parties put it into their
+    /// events.
     pub(crate) fn without_reserved_keys(self) -> Result<Data, JsonError> {
         let reserved = match &self {
             Data::Object(object) => {
@@ -75,14 +73,12 @@ impl Data {
         Err(JsonError {
             too_large: false,
             offset: 0,
-            message: format!(
-                "the key `{key}` is reserved: keys that begin with `$` are not allowed at the top level"
-            ),
+            message: format!("the key `{key}` is reserved: top-level keys cannot start with `$`"),
         })
     }
 
-    /// Writes JSON. `undefined` and functions are left out of objects and become `null` elsewhere,
-    /// as `JSON.stringify` does; maps and sets, which it would write as `{}`, are written as arrays.
+    /// Formats the value as JSON. As in `JSON.stringify`, `undefined` and functions are omitted from objects and become
+    /// `null` elsewhere. Unlike there, maps and sets become arrays.
     pub fn to_json(&self) -> String {
         let mut out = Vec::new();
         write_json(self, &mut out);
@@ -173,14 +169,14 @@ fn write_properties(properties: &PropertyTable<Data>, out: &mut Vec<u8>) {
     out.push(b'}');
 }
 
-/// Writes a text as a JSON string: lone surrogates as escapes, all else as it is.
+/// Appends a JSON string literal. Lone surrogates are escaped; other non-ASCII characters are not.
 pub fn quote_json(text: &Text, out: &mut String) {
     let mut quoted = Vec::new();
     write_quoted(text, &mut quoted);
     out.push_str(&text_of(quoted));
 }
 
-/// The same, as UTF-8.
+/// Like `quote_json`, for a byte buffer.
 pub(crate) fn write_quoted(text: &Text, out: &mut Vec<u8>) {
     out.push(b'"');
     match text.units() {
@@ -203,7 +199,7 @@ pub(crate) fn write_quoted(text: &Text, out: &mut Vec<u8>) {
     out.push(b'"');
 }
 
-/// Writes units, as many at a time as stand for themselves.
+/// Escapes ASCII, copying runs of ordinary characters at once.
 fn write_ascii(mut ascii: &[u8], out: &mut Vec<u8>) {
     let is_special = |unit: &u8| *unit < 32 || *unit == b'"' || *unit == b'\\';
     while let Some(at) = ascii.iter().position(is_special) {

@@ -1,31 +1,29 @@
-//! Keys of maps and sets: which are the same, and where one is among many.
+//! Comparison, hashing and lookup of map and set keys.
 //!
-//! Before: maps and sets that are data, and those of the heap. Guarantees: SameValueZero, frozen compounds by their
-//! content; the order of hashes never shows.
+//! Keys compare by SameValueZero, except that frozen arrays and objects compare by content.
 
 use super::Data;
 use super::index::{Buckets, FrozenIndex};
 use super::value::{Value, same_value_zero};
 use crate::text::Text;
 
-/// Up to this many entries are found by looking at each.
+/// The maximum number of entries for a linear search.
 pub(crate) const LINEAR_MAX: usize = 8;
 
 /// The canonical form of a key under SameValueZero.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum MapKey {
-    /// A scalar other than text.
+    /// A scalar other than a string.
     Scalar(u8, u64),
-    /// A text.
+    /// A string.
     Text(Text),
-    /// Something with identity, by kind and index.
+    /// A value with identity, by kind and index.
     Identity(u8, u64),
-    /// A frozen compound, by its encoding: frozen values are equal when their content is, so that
-    /// the outcome does not depend on which parts happen to be shared in memory.
+    /// The encoding of a frozen value. Comparing content makes the result independent of which values share memory.
     Frozen(Vec<u8>),
 }
 
-/// The place of a key among those of frozen entries.
+/// Returns the position of a key among frozen entries.
 pub(crate) fn place_of<T>(
     entries: &[T],
     key_of: impl Fn(&T) -> &Data,
@@ -43,7 +41,7 @@ pub(crate) fn place_of<T>(
     buckets.find(hash(wanted), |place| is_it(&entries[place]))
 }
 
-/// Whether two keys are the same.
+/// Returns whether two keys are equal.
 pub(crate) fn is_same(left: &Value<'_>, right: &Value<'_>) -> bool {
     match (left, right) {
         (Value::Frozen(left), Value::Frozen(right)) => left.encode() == right.encode(),
@@ -51,7 +49,7 @@ pub(crate) fn is_same(left: &Value<'_>, right: &Value<'_>) -> bool {
     }
 }
 
-/// The same everywhere.
+/// Returns a hash that is the same on every platform.
 pub(crate) fn hash(key: &Value<'_>) -> u32 {
     let mix = |kind: u64, word: u64| {
         let mixed = (word ^ kind.rotate_right(8)).wrapping_mul(0x9e37_79b9_7f4a_7c15);
@@ -73,7 +71,7 @@ pub(crate) fn hash(key: &Value<'_>) -> u32 {
 }
 
 impl MapKey {
-    /// The canonical form of a value under SameValueZero.
+    /// Returns the canonical form of a value.
     pub(crate) fn of<'p>(value: &Value<'p>) -> MapKey {
         match value {
             Value::Undefined => MapKey::Scalar(0, 0),

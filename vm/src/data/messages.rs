@@ -1,46 +1,46 @@
-//! Messages as people write them down: one JSON value a line, values over several lines, or one array of them all.
+//! Parses a handwritten list of messages: JSON values that each start on a new line, or one array of them.
 //!
-//! `{"$at": MS, "$message": M}` says when; a plain message comes at the time of the one before. Guarantees: what is no
-//! message is refused with its place, and no number is rounded.
+//! `{"$at": MS, "$message": M}` gives a message a time. Any other message has the time of the previous one. Integers
+//! that would be rounded are rejected.
 
 use super::{Data, JsonError, first_exact_json};
 use crate::limits::Limits;
 
-/// A message with its time, where it is written with one.
+/// A message with an optional time.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TimedMessage {
-    /// Virtual milliseconds from the start; the time of the one before where left out.
+    /// Milliseconds of virtual time since the start. `None` means the time of the previous message.
     pub at_ms: Option<u64>,
     /// The message.
     pub body: Data,
 }
 
-/// Why a text is not a list of messages.
+/// An error in a list of messages.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{place}: {message}")]
 pub struct MessagesError {
-    /// The line and column, or which item of a list.
+    /// The line and column, or the number of an array item.
     pub place: String,
-    /// What is wrong there.
+    /// The problem.
     pub message: String,
 }
 
-/// Reads messages: each begins on a line of its own, and may go on over several.
+/// Parses messages. Each starts on a new line and may span several.
 ///
 /// # Errors
 ///
-/// A text that is no JSON, and a value that cannot be a message.
+/// Fails if the input is invalid JSON or a value is not a valid message.
 pub fn parse_messages(text: &str, limits: &Limits) -> Result<Vec<TimedMessage>, MessagesError> {
     let values = values(text, limits)?.into_iter();
     let messages = values.map(|(line, value)| message(value, &format!("line {line}")));
     messages.collect()
 }
 
-/// The items of the only message as messages of their own, where it is an array.
+/// If the input was a single array, returns its items as separate messages.
 ///
 /// # Errors
 ///
-/// An item that cannot be a message.
+/// Fails if an item is not a valid message.
 pub fn listed(messages: &[TimedMessage]) -> Result<Option<Vec<TimedMessage>>, MessagesError> {
     let [only] = messages else { return Ok(None) };
     let Some(items) = only.body.as_array().filter(|_| only.at_ms.is_none()) else {
@@ -51,7 +51,7 @@ pub fn listed(messages: &[TimedMessage]) -> Result<Option<Vec<TimedMessage>>, Me
     listed.collect::<Result<_, _>>().map(Some)
 }
 
-/// The values of a text, each with the line on which it begins.
+/// Parses the values of the input, each with its first line.
 fn values(text: &str, limits: &Limits) -> Result<Vec<(usize, Data)>, MessagesError> {
     let (mut values, mut line) = (Vec::new(), 1);
     let mut rest = text;
@@ -68,9 +68,8 @@ fn values(text: &str, limits: &Limits) -> Result<Vec<(usize, Data)>, MessagesErr
         if !behind.is_empty() && !behind.starts_with('\n') {
             return Err(refused(JsonError {
                 offset: rest.len() - behind.len(),
-                message:
-                    "unexpected text behind the value: each message begins on a line of its own"
-                        .to_owned(),
+                message: "unexpected text after the value; start each message on a new line"
+                    .to_owned(),
                 too_large: false,
             }));
         }
@@ -84,14 +83,14 @@ fn lines(text: &str) -> usize {
     text.bytes().filter(|byte| *byte == b'\n').count()
 }
 
-/// What is wrong with a value that begins on a line, with the place in the whole text.
+/// Converts the error of a value that starts on line `begins` to one with a position in the whole input.
 fn of_json(text: &str, begins: usize, error: &JsonError) -> MessagesError {
     let before = &text[..text.floor_char_boundary(error.offset)];
     let line = begins + lines(before);
     let last = before.rsplit('\n').next().unwrap_or(before);
     let mut message = error.message.clone();
     if line > begins {
-        message.push_str(&format!(", in the value that begins on line {begins}"));
+        message.push_str(&format!(", in the value that starts on line {begins}"));
     }
     MessagesError {
         place: format!("line {line}, column {}", last.chars().count() + 1),
@@ -121,7 +120,8 @@ fn message(value: Data, place: &str) -> Result<TimedMessage, MessagesError> {
             })
         }
         _ => Err(refused(
-            "a message with `$at` has the form {\"$at\": MILLISECONDS, \"$message\": …}".to_owned(),
+            "a message with `$at` must have the form {\"$at\": MILLISECONDS, \"$message\": …}"
+                .to_owned(),
         )),
     }
 }
@@ -158,20 +158,20 @@ mod tests {
 
     #[test]
     fn what_is_no_message_is_refused_with_its_place() {
-        let form = "line 1: a message with `$at` has the form";
+        let form = "line 1: a message with `$at` must have the form";
         for (text, said) in [
             ("1\n{\"é\": x}", "line 2, column 7: unexpected character"),
             (
                 "{\n  \"a\": 1\n  \"b\": 2\n}",
-                "line 3, column 3: expected `,`, in the value that begins on line 1",
+                "line 3, column 3: expected `,`, in the value that starts on line 1",
             ),
             (
                 "{\"a\":1} {\"a\":2}",
-                "line 1, column 9: unexpected text behind the value",
+                "line 1, column 9: unexpected text after the value",
             ),
             (
                 "1\n{\"id\":9007199254740993}",
-                "line 2, column 7: the number 9007199254740993 is beyond 2^53",
+                "line 2, column 7: the integer 9007199254740993 is beyond 2^53",
             ),
             ("1\n{\"$x\": 1}", "line 2: the key `$x` is reserved"),
             ("{\"$at\": -1, \"$message\": 1}", form),

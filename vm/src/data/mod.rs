@@ -1,8 +1,7 @@
-//! Data: immutable values that outlive a turn (messages, state, config, constants, captures).
+//! [`Data`]: immutable values that outlive a turn, such as messages, state, `config` and constants.
 //!
-//! Before: JSON, the codec, `freeze`. After: workers, envelopes, the machine, which reads it in place.
-//! Guarantees: a tree behind `Arc`, `Send + Sync`, 16 bytes a value; its depth is bounded when it is
-//! made, so that recursion over it and its drop are bounded; cheap to clone. It never changes.
+//! A value is 16 bytes and shares its contents through `Arc`, so it is cheap to clone and `Send + Sync`. Its depth is
+//! checked on construction, which bounds all recursion over it, including `Drop`.
 
 mod bytes;
 mod codec;
@@ -40,10 +39,10 @@ pub(crate) use properties::Guess;
 pub use properties::PropertyTable;
 pub use spelling::spellings;
 
-/// No data nests deeper than this, whatever the configured limit: drop and walks stay bounded.
+/// The maximum nesting depth of data, regardless of the configured limit.
 pub const DEPTH_MAX: u16 = 256;
 
-/// Index of a function of the code.
+/// The index of a function in a program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct FunctionIndex(pub u32);
 
@@ -69,54 +68,54 @@ pub enum Data {
     Error(Arc<ErrorData>),
     /// A `Date`: milliseconds since 1970 UTC, or NaN.
     Date(f64),
-    /// A `Map`, in the order of insertion.
+    /// A `Map`, in insertion order.
     Map(Arc<MapData>),
-    /// A `Set`, in the order of insertion.
+    /// A `Set`, in insertion order.
     Set(Arc<SetData>),
     /// A regular expression.
     RegExp(Arc<RegExpData>),
     /// The address of a worker or service.
     Address(Arc<Address>),
-    /// An address that is known only in a running instance.
+    /// An address that only a running instance can resolve.
     Symbolic(Symbolic),
-    /// A function with what it captured. Refused in state and messages.
+    /// A function with its captures. Not allowed in state or messages.
     Function(Arc<FunctionData>),
 }
 
-/// Where a worker or service is reached, inside one namespace.
+/// The address of a worker or service within a namespace.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Address {
     /// Name of the worker or service.
     pub name: String,
-    /// Key of the instance; `None` is the bare name.
+    /// The key of the instance, or `None` for just the name.
     pub key: Option<String>,
 }
 
-/// An address that stands in a program for one that a running instance knows.
+/// A placeholder in a program for an address that is known only at run time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Symbolic {
     /// The instance itself.
     Itself,
     /// Its outbox.
     Outbox,
-    /// A spawned child, by the slot that the program gave it.
+    /// A spawned child, by its handle.
     Child(u32),
-    /// Any other slot of the running instance, as the lowering numbers them.
+    /// The sender of a message, by its handle.
     Slot(u32),
 }
 
-/// What is known of a value without walking it.
+/// A precomputed summary of a value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Shape {
     /// Levels of nesting: 0 for a scalar.
     pub depth: u16,
-    /// Bytes as a tree: a part that is shared counts each time.
+    /// Its size in bytes. A shared part counts each time it occurs.
     pub byte_count: u32,
-    /// Whether a symbolic address is somewhere inside.
+    /// Whether it contains a symbolic address.
     pub has_symbolic: bool,
-    /// Whether a function is somewhere inside.
+    /// Whether it contains a function.
     pub has_function: bool,
-    /// Whether normalising it as a message would change it or refuse it.
+    /// Whether normalising it as a message would change or reject it.
     pub needs_normalising: bool,
 }
 
@@ -124,7 +123,7 @@ pub struct Shape {
 #[derive(Debug)]
 pub struct ArrayData {
     items: Vec<Data>,
-    /// What a match holds besides its items: `index`, `input`, `groups`, `indices`.
+    /// The named properties of a match array: `index`, `input`, `groups` and `indices`.
     named: Option<Box<PropertyTable<Data>>>,
     shape: Shape,
 }
@@ -134,16 +133,16 @@ pub struct ArrayData {
 pub struct ObjectData {
     properties: PropertyTable<Data>,
     shape: Shape,
-    /// The shape of each part of a large object, so that one made from it looks only at what differs.
+    /// For a large object, the shape of each chunk, so that a modified copy recomputes only the changed chunks.
     parts: Box<[Shape]>,
 }
 
-/// An error value: `name`, `message`, `cause` and what a script put on it.
+/// An error object.
 #[derive(Debug)]
 pub struct ErrorData {
     /// `Error`, `TypeError`, …
     pub kind: ErrorKind,
-    /// Its own properties, `message` among them where it has one.
+    /// Its own properties, such as `message` and `cause`.
     properties: PropertyTable<Data>,
     shape: Shape,
 }
@@ -167,9 +166,9 @@ pub struct SetData {
 /// A function and its captures.
 #[derive(Debug)]
 pub struct FunctionData {
-    /// Which function of the program.
+    /// The index of the function.
     pub function: FunctionIndex,
-    /// What its captured variables hold.
+    /// The values of its captured variables.
     pub captures: Vec<Capture>,
     shape: Shape,
 }
@@ -177,13 +176,13 @@ pub struct FunctionData {
 /// One captured variable of a frozen function.
 #[derive(Clone, Debug)]
 pub enum Capture {
-    /// A cell of the program's table: may be reached from itself.
+    /// An index into the program's cell table, which allows cycles.
     Cell(u32),
     /// The value itself.
     Value(Data),
 }
 
-/// The kinds of error of the language.
+/// The built-in error types.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum ErrorKind {
     /// `Error`
@@ -202,7 +201,7 @@ pub enum ErrorKind {
     UriError,
 }
 
-/// A value that nests too deep to be kept.
+/// The error for a value that is nested too deeply. Its text can be stored in a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("the value nests deeper than {DEPTH_MAX} levels")]
 pub struct TooDeep;
@@ -219,7 +218,7 @@ impl ErrorKind {
         ErrorKind::UriError,
     ];
 
-    /// Its name in scripts.
+    /// Returns its name in scripts.
     pub fn name(self) -> &'static str {
         match self {
             ErrorKind::Error => "Error",
@@ -233,7 +232,7 @@ impl ErrorKind {
     }
 }
 
-/// Whether a message may hold the number as it is: it is finite and not -0.
+/// Returns whether a number is valid in a message: it is finite and not -0.
 #[inline]
 pub(crate) fn is_normal(number: f64) -> bool {
     number.is_finite() && (number != 0.0 || number.is_sign_positive())
@@ -273,7 +272,7 @@ impl Shape {
     #[inline]
     fn include_value(&mut self, value: &Data) {
         match value {
-            // Most values are one of these, and alter nothing else that is known.
+            // Fast path for the most common values, which affect only the size.
             Data::Text(text) => self.include_bytes(text.byte_size(), Shape::TEXT_OVERHEAD),
             Data::Number(number) if is_normal(*number) => self.include_bytes(8, 0),
             value => self.include(value.shape()),
@@ -296,12 +295,12 @@ impl Shape {
 }
 
 impl Data {
-    /// A text.
+    /// Creates a string.
     pub fn text(text: impl Into<Text>) -> Data {
         Data::Text(text.into())
     }
 
-    /// An array.
+    /// Creates an array.
     pub fn array(items: Vec<Data>) -> Result<Data, TooDeep> {
         let mut shape = Shape::container();
         items.iter().for_each(|item| shape.include_value(item));
@@ -312,14 +311,14 @@ impl Data {
         })))
     }
 
-    /// An array with properties besides its items, as a match of a regular expression is.
+    /// Creates an array with named properties, like a regular expression match.
     pub fn array_with(items: Vec<Data>, named: PropertyTable<Data>) -> Result<Data, TooDeep> {
         if named.is_empty() {
             return Data::array(items);
         }
         let mut shape = table_shape(&named)?;
         items.iter().for_each(|item| shape.include(item.shape()));
-        // A message keeps the items alone.
+        // Normalising drops the named properties.
         shape.needs_normalising = true;
         Ok(Data::Array(Arc::new(ArrayData {
             items,
@@ -328,17 +327,17 @@ impl Data {
         })))
     }
 
-    /// A regular expression.
+    /// Creates a regular expression.
     pub fn regular_expression(source: Text, flags: Flags) -> Data {
         Data::RegExp(Arc::new(RegExpData::new(source, flags)))
     }
 
-    /// An object; its properties are brought into JavaScript's order.
+    /// Creates an object, sorting its properties into JavaScript's order.
     pub fn object(properties: PropertyTable<Data>) -> Result<Data, TooDeep> {
         Ok(Data::Object(ObjectData::new(properties)?))
     }
 
-    /// An object from pairs.
+    /// Creates an object from pairs.
     pub fn object_from<const N: usize>(pairs: [(&str, Data); N]) -> Result<Data, TooDeep> {
         Data::object(
             pairs
@@ -348,7 +347,7 @@ impl Data {
         )
     }
 
-    /// An error value.
+    /// Creates an error object.
     pub fn error(kind: ErrorKind, mut properties: PropertyTable<Data>) -> Result<Data, TooDeep> {
         properties.normalise();
         let mut shape = table_shape(&properties)?;
@@ -360,12 +359,12 @@ impl Data {
         })))
     }
 
-    /// A `Map` from entries whose keys differ.
+    /// Creates a `Map` from entries with distinct keys.
     pub fn map(entries: Vec<(Data, Data)>) -> Result<Data, TooDeep> {
         Data::map_with(entries, FrozenIndex::default())
     }
 
-    /// The same with its index.
+    /// Like `map`, with an existing index.
     pub(crate) fn map_with(
         entries: Vec<(Data, Data)>,
         index: FrozenIndex,
@@ -385,12 +384,12 @@ impl Data {
         })))
     }
 
-    /// A `Set` from values that differ.
+    /// Creates a `Set` from distinct values.
     pub fn set(values: Vec<Data>) -> Result<Data, TooDeep> {
         Data::set_with(values, FrozenIndex::default())
     }
 
-    /// The same with its index.
+    /// Like `set`, with an existing index.
     pub(crate) fn set_with(values: Vec<Data>, index: FrozenIndex) -> Result<Data, TooDeep> {
         let mut shape = Shape {
             needs_normalising: true,
@@ -404,7 +403,7 @@ impl Data {
         })))
     }
 
-    /// A function with its captures.
+    /// Creates a function with its captures.
     pub fn function(function: FunctionIndex, captures: Vec<Capture>) -> Result<Data, TooDeep> {
         let mut shape = Shape {
             has_function: true,
@@ -423,7 +422,7 @@ impl Data {
         })))
     }
 
-    /// The address of a bare name.
+    /// Creates an address without a key.
     pub fn address(name: &str) -> Data {
         Data::Address(Arc::new(Address {
             name: name.to_owned(),
@@ -431,7 +430,7 @@ impl Data {
         }))
     }
 
-    /// What is known of the value without walking it.
+    /// Returns its precomputed summary.
     pub fn shape(&self) -> Shape {
         let scalar = |byte_count, needs_normalising| Shape {
             byte_count,
@@ -464,7 +463,7 @@ impl Data {
         }
     }
 
-    /// Whether a symbolic address is somewhere inside.
+    /// Returns whether it contains a symbolic address.
     #[inline]
     pub fn has_symbolic(&self) -> bool {
         match self {
@@ -479,7 +478,7 @@ impl Data {
         }
     }
 
-    /// The value of a property, where this is an object that has it.
+    /// Returns a property if this is an object that has it.
     pub fn property(&self, key: &str) -> Option<&Data> {
         match self {
             Data::Object(object) => object.properties.get(&Text::from(key)),
@@ -487,7 +486,7 @@ impl Data {
         }
     }
 
-    /// The items, where this is an array.
+    /// Returns the items if this is an array.
     pub fn as_array(&self) -> Option<&[Data]> {
         match self {
             Data::Array(array) => Some(&array.items),
@@ -495,7 +494,7 @@ impl Data {
         }
     }
 
-    /// The text, where this is one.
+    /// Returns the string if this is one.
     pub fn as_text(&self) -> Option<&Text> {
         match self {
             Data::Text(text) => Some(text),
@@ -503,7 +502,7 @@ impl Data {
         }
     }
 
-    /// Whether a condition takes the value as true.
+    /// Returns whether it is truthy.
     pub fn is_truthy(&self) -> bool {
         match self {
             Data::Undefined | Data::Null => false,
@@ -514,7 +513,7 @@ impl Data {
         }
     }
 
-    /// Whether this is `undefined` or `null`.
+    /// Returns whether it is `undefined` or `null`.
     pub fn is_nullish(&self) -> bool {
         matches!(self, Data::Undefined | Data::Null)
     }
@@ -529,26 +528,26 @@ fn table_shape(properties: &PropertyTable<Data>) -> Result<Shape, TooDeep> {
 }
 
 impl ArrayData {
-    /// The items.
+    /// Returns the items.
     pub fn items(&self) -> &[Data] {
         &self.items
     }
 
-    /// What it holds besides its items, where it is a match.
+    /// Returns the named properties of a match array.
     pub fn named(&self) -> Option<&PropertyTable<Data>> {
         self.named.as_deref()
     }
 }
 
 impl ErrorData {
-    /// The error's own properties.
+    /// Returns the error's own properties.
     pub fn properties(&self) -> &PropertyTable<Data> {
         &self.properties
     }
 }
 
 impl MapData {
-    /// The entries, in the order of insertion.
+    /// Returns the entries in insertion order.
     pub fn entries(&self) -> &[(Data, Data)] {
         &self.entries
     }
@@ -557,7 +556,7 @@ impl MapData {
         &self.index
     }
 
-    /// The value of a key.
+    /// Returns the value of a key.
     pub(crate) fn get(&self, key: &Value<'_>) -> Option<&Data> {
         let place = place_of(&self.entries, |(key, _)| key, &self.index, key)?;
         Some(&self.entries[place].1)
@@ -565,12 +564,12 @@ impl MapData {
 }
 
 impl SetData {
-    /// The values, in the order of insertion.
+    /// Returns the values in insertion order.
     pub fn values(&self) -> &[Data] {
         &self.values
     }
 
-    /// The value that is the same as another.
+    /// Returns the stored value that equals `value`.
     pub(crate) fn get(&self, value: &Value<'_>) -> Option<&Data> {
         let place = place_of(&self.values, |value| value, &self.index, value)?;
         Some(&self.values[place])
@@ -578,7 +577,7 @@ impl SetData {
 }
 
 impl Address {
-    /// The address of a bare name.
+    /// Creates an address without a key.
     pub fn bare(name: impl Into<String>) -> Address {
         Address {
             name: name.into(),
@@ -586,7 +585,7 @@ impl Address {
         }
     }
 
-    /// The address of an instance.
+    /// Creates the address of an instance.
     pub fn keyed(name: impl Into<String>, key: impl Into<String>) -> Address {
         Address {
             name: name.into(),

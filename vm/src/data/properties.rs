@@ -1,40 +1,38 @@
-//! An ordered table from property keys to values, with JavaScript's order.
+//! An ordered table of properties.
 //!
-//! Before: object literals, JSON, assignments. After: objects of the heap and of data.
-//! Guarantees: keys that are array indices come first in ascending order, then the others in the
-//! order in which they were added; lookup does not slow down as a table grows; the order of hashes
-//! never shows. Large tables of frozen objects share their structure with tables made from them.
+//! It iterates in JavaScript's order: array indices ascending, then other keys in insertion order. Lookup takes
+//! constant time. A large frozen table shares its structure with modified copies.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use super::sequence::{CHUNK, Sequence};
 use crate::text::Text;
 
-/// Up to this many entries are found by looking at each.
+/// The maximum number of entries for a linear search.
 const LINEAR_MAX: usize = 12;
 
 /// An ordered table from keys to values of one kind.
 #[derive(Clone, Debug)]
 pub struct PropertyTable<V> {
-    /// In the order in which they were added; a removed entry leaves a gap until the next clean-up.
+    /// In insertion order. A removed entry leaves a gap until the next compaction.
     entries: Sequence<Entry<V>>,
-    /// Open addressing from hash to position + 1; none while the table is small.
+    /// An open-addressing table from hash to position + 1. `None` while the table is small.
     buckets: Option<Box<Sequence<u32>>>,
     live: u32,
-    /// Whether the entries already stand in JavaScript's order.
+    /// Whether the entries are already in JavaScript's order.
     ordered: bool,
 }
 
-/// A property, or the gap that one has left.
+/// A property, or the gap left by a removed one.
 pub(super) type Entry<V> = Option<(Text, V)>;
 
-/// Where a key stood in the table that it was read from last: objects of one kind have it at one place. A
-/// guess that nothing but the time of a read depends on. It is noted so many times at most, so that threads
-/// that read objects of several kinds do not write it for ever.
+/// An inline cache: the position at which a key was last found, which is usually the same in similar objects. It
+/// affects only speed. Updates are limited, so that threads reading different kinds of object do not contend for it
+/// forever.
 #[derive(Debug, Default)]
 pub(crate) struct Guess(AtomicU32);
 
-/// How often a guess is noted.
+/// The maximum number of updates to a cache.
 const NOTED_MAX: u32 = 256;
 
 impl Guess {
@@ -65,7 +63,7 @@ impl<V: Clone> Default for PropertyTable<V> {
 }
 
 impl<V: Clone> PropertyTable<V> {
-    /// An empty table with room for some entries.
+    /// Creates an empty table with a capacity.
     pub fn with_capacity(capacity: usize) -> Self {
         PropertyTable {
             entries: Sequence::Flat(Vec::with_capacity(capacity)),
@@ -75,7 +73,7 @@ impl<V: Clone> PropertyTable<V> {
         }
     }
 
-    /// A table of properties whose keys differ and are no indices.
+    /// Creates a table from distinct keys that are not array indices.
     pub(crate) fn of_names(properties: impl Iterator<Item = (Text, V)>) -> Self {
         let entries: Vec<_> = properties.map(Some).collect();
         let mut table = PropertyTable {
@@ -90,7 +88,7 @@ impl<V: Clone> PropertyTable<V> {
         table
     }
 
-    /// A table of properties, unless two of them have the same key.
+    /// Creates a table, or returns `None` if a key is duplicated.
     pub(super) fn of_distinct(entries: Vec<Entry<V>>) -> Option<Self> {
         if entries.len() > LINEAR_MAX {
             let count = entries.len();
@@ -112,12 +110,12 @@ impl<V: Clone> PropertyTable<V> {
         })
     }
 
-    /// How many properties there are.
+    /// Returns the number of properties.
     pub fn len(&self) -> usize {
         self.live as usize
     }
 
-    /// Whether there are none.
+    /// Returns whether there are no properties.
     pub fn is_empty(&self) -> bool {
         self.live == 0
     }
@@ -154,7 +152,7 @@ impl<V: Clone> PropertyTable<V> {
         }
     }
 
-    /// The value of a key.
+    /// Returns the value of a key.
     #[inline]
     pub fn get(&self, key: &Text) -> Option<&V> {
         if let (Sequence::Flat(entries), None) = (&self.entries, &self.buckets) {
@@ -167,7 +165,7 @@ impl<V: Clone> PropertyTable<V> {
         self.entries.get(at)?.as_ref().map(|(_, value)| value)
     }
 
-    /// The value of a key that may stand at a place.
+    /// Returns the value of a key, trying the cached position first.
     #[inline(always)]
     pub(crate) fn get_near(&self, key: &Text, guess: &Guess) -> Option<&V> {
         if let Sequence::Flat(entries) = &self.entries
@@ -186,12 +184,12 @@ impl<V: Clone> PropertyTable<V> {
         self.entries.get(at)?.as_ref().map(|(_, value)| value)
     }
 
-    /// Whether the key is there.
+    /// Returns whether a key is present.
     pub fn contains(&self, key: &Text) -> bool {
         self.find(key).is_some()
     }
 
-    /// Sets a property; a new key goes behind the others. Returns whether the key is new.
+    /// Sets a property, appending it if the key is new. Returns whether it is new.
     pub fn insert(&mut self, key: Text, value: V) -> bool {
         if let Some(at) = self.find(&key) {
             if let Some(Some((_, old))) = self.entries.get_mut(at) {
@@ -223,7 +221,7 @@ impl<V: Clone> PropertyTable<V> {
         self.entries.get(self.entries.len().checked_sub(1)?)
     }
 
-    /// Makes the last entry of a table that is not small known by its hash.
+    /// Adds the last entry of a large table to the hash index.
     fn link(&mut self, hash: u32) {
         let count = self.entries.len();
         let Some(buckets) = self.buckets.as_deref_mut() else {
@@ -265,7 +263,7 @@ impl<V: Clone> PropertyTable<V> {
         self.buckets = Some(Box::new(buckets));
     }
 
-    /// The entries without gaps.
+    /// Takes the entries, without gaps.
     fn take_entries(&mut self) -> Vec<Entry<V>> {
         let entries = std::mem::replace(&mut self.entries, Sequence::Flat(Vec::new()));
         let mut entries = entries.into_vec();
@@ -273,7 +271,7 @@ impl<V: Clone> PropertyTable<V> {
         entries
     }
 
-    /// Removes a property; returns its value where it was there.
+    /// Removes a property and returns its value.
     pub fn remove(&mut self, key: &Text) -> Option<V> {
         let at = self.find(key)?;
         let (_, value) = self.entries.get_mut(at)?.take()?;
@@ -285,19 +283,19 @@ impl<V: Clone> PropertyTable<V> {
         Some(value)
     }
 
-    /// Whether `iter` is cheap: the entries stand in JavaScript's order, without gaps.
+    /// Returns whether the entries are in JavaScript's order without gaps, so that `iter` is cheap.
     pub(super) fn is_normal(&self) -> bool {
         self.ordered && self.len() == self.entries.len()
     }
 
-    /// Brings the entries into JavaScript's order, so that `iter` is cheap from then on.
+    /// Sorts the entries into JavaScript's order and removes gaps, so that `iter` is cheap.
     pub fn normalise(&mut self) {
         if self.is_normal() {
             return;
         }
         let mut entries = self.take_entries();
         if !self.ordered {
-            // Stable: names keep the order in which they were added.
+            // The sort is stable, so names stay in insertion order.
             entries.sort_by_key(order);
             self.ordered = true;
         }
@@ -305,7 +303,7 @@ impl<V: Clone> PropertyTable<V> {
         self.rebuild_buckets();
     }
 
-    /// From now on copies share its structure.
+    /// Makes later copies share its structure.
     pub(super) fn share(&mut self) {
         self.entries.share();
         if let Some(buckets) = self.buckets.as_deref_mut() {
@@ -313,22 +311,22 @@ impl<V: Clone> PropertyTable<V> {
         }
     }
 
-    /// How many chunks copies share.
+    /// Returns the number of shared chunks.
     pub(super) fn chunks(&self) -> usize {
         self.entries.chunks()
     }
 
-    /// The properties of a chunk.
+    /// Iterates over the properties of a chunk.
     pub(super) fn chunk(&self, at: usize) -> impl Iterator<Item = &(Text, V)> {
         self.entries.chunk(at).iter().flatten()
     }
 
-    /// The chunk that a property is in.
+    /// Returns the index of the chunk that contains a key.
     pub(super) fn chunk_of(&self, key: &Text) -> Option<usize> {
         self.find(key).map(|at| at / CHUNK)
     }
 
-    /// The table with other values for the same keys.
+    /// Maps the values with a fallible function, keeping the keys.
     pub(crate) fn try_map<W: Clone, E>(
         &self,
         mut value_of: impl FnMut(&V) -> Result<W, E>,
@@ -345,7 +343,7 @@ impl<V: Clone> PropertyTable<V> {
         Ok(self.of_entries(entries))
     }
 
-    /// The same, where nothing can fail.
+    /// Maps the values, keeping the keys.
     pub(crate) fn map<'t, W: Clone>(
         &'t self,
         mut value_of: impl FnMut(&'t V) -> W,
@@ -360,7 +358,7 @@ impl<V: Clone> PropertyTable<V> {
         self.of_entries(entries)
     }
 
-    /// A table that has other values at the same places.
+    /// Returns a table with the same layout and other entries.
     fn of_entries<W: Clone>(&self, entries: Vec<Entry<W>>) -> PropertyTable<W> {
         let buckets = self.buckets.as_deref();
         PropertyTable {
@@ -371,7 +369,7 @@ impl<V: Clone> PropertyTable<V> {
         }
     }
 
-    /// All properties in JavaScript's order.
+    /// Iterates over the properties in JavaScript's order.
     #[inline]
     pub fn iter(&self) -> Properties<'_, V> {
         if !self.ordered {
@@ -397,25 +395,24 @@ impl<V: Clone> PropertyTable<V> {
         }
     }
 
-    /// All keys in JavaScript's order.
+    /// Iterates over the keys in JavaScript's order.
     pub fn keys(&self) -> impl Iterator<Item = &Text> {
         self.iter().map(|(key, _)| key)
     }
 }
 
-/// The properties of a table, in order: what is left of the entries that stand in a row, then the rows
-/// behind them.
+/// An iterator over the properties of a table.
 pub struct Properties<'t, V> {
     row: std::slice::Iter<'t, Entry<V>>,
     rows: Rows<'t, V>,
     left: u32,
 }
 
-/// Rows of entries to come.
+/// The slices of entries that follow the current one.
 enum Rows<'t, V> {
     None,
     Chunks(std::slice::Iter<'t, std::sync::Arc<Vec<Entry<V>>>>),
-    /// Each entry by itself.
+    /// Single entries, in sorted order.
     Sorted(std::vec::IntoIter<&'t Entry<V>>),
 }
 
@@ -453,8 +450,7 @@ impl<'t, V> Rows<'t, V> {
     }
 }
 
-/// The position of a key: the buckets from the place of its hash on hold positions + 1, or 0 behind
-/// the last that may be its.
+/// Returns the position of a key by linear probing. A bucket holds a position + 1, or 0 to end the search.
 #[inline(always)]
 fn probe<'t, V: 't>(
     places: std::ops::Range<usize>,
@@ -472,7 +468,7 @@ fn probe<'t, V: 't>(
     None
 }
 
-/// What entries are sorted by: indices ascend, names come behind them.
+/// Returns the sort key of an entry: indices ascend, and names follow them.
 fn order<V>(entry: &Entry<V>) -> u32 {
     let index = entry.as_ref().and_then(|(key, _)| key.array_index());
     index.unwrap_or(u32::MAX)

@@ -1,14 +1,14 @@
-//! A vector that can share its parts with copies of itself.
+//! A copy-on-write vector.
 //!
-//! Before: `PropertyTable`. Guarantees: flat until `share`; from then on a copy takes a pointer for each
-//! chunk, and a change copies one chunk. What is read does not depend on which of both it is.
+//! It is flat until `share` splits it into chunks. After that, a clone copies one pointer per chunk, and a write copies
+//! one chunk.
 
 use std::sync::Arc;
 
-/// Items of a chunk.
+/// The number of items in a chunk.
 pub(super) const CHUNK: usize = 64;
 
-/// A vector, flat or in chunks that are full but for the last.
+/// A vector that is flat, or in chunks of which only the last may be partial.
 #[derive(Clone, Debug)]
 pub(super) enum Sequence<T> {
     Flat(Vec<T>),
@@ -58,7 +58,7 @@ impl<T: Clone> Sequence<T> {
         self.slices().flatten()
     }
 
-    /// The items, so many at a time as stand in a row.
+    /// Iterates over its contiguous slices.
     pub(super) fn slices(&self) -> impl Iterator<Item = &[T]> {
         let (flat, chunks): (&[T], &[Arc<Vec<T>>]) = match self {
             Sequence::Flat(items) => (items, &[]),
@@ -67,7 +67,7 @@ impl<T: Clone> Sequence<T> {
         std::iter::once(flat).chain(chunks.iter().map(|chunk| chunk.as_slice()))
     }
 
-    /// The items of a chunk; none behind the last, or of a flat sequence.
+    /// Returns the items of a chunk, or an empty slice if there is no such chunk.
     pub(super) fn chunk(&self, at: usize) -> &[T] {
         match self {
             Sequence::Flat(_) => &[],
@@ -82,7 +82,7 @@ impl<T: Clone> Sequence<T> {
         }
     }
 
-    /// All items in one vector.
+    /// Converts it to a flat vector.
     pub(super) fn into_vec(self) -> Vec<T> {
         match self {
             Sequence::Flat(items) => items,
@@ -90,7 +90,7 @@ impl<T: Clone> Sequence<T> {
         }
     }
 
-    /// Cuts it into chunks.
+    /// Splits it into shared chunks.
     pub(super) fn share(&mut self) {
         if let Sequence::Flat(items) = self {
             let items = std::mem::take(items);

@@ -1,8 +1,6 @@
-//! Objects, and large ones that share their structure with those that they were made from.
+//! Frozen objects. A large one shares its structure with modified copies.
 //!
-//! Before: literals, JSON, the codec, `freeze`. Guarantees: what is known of an object (depth, size, what
-//! is inside) is exact, whether it was made at once or from another; what it costs to make one from
-//! another does not grow with what both have in common, but for a pointer for each 64 properties.
+//! Making such a copy costs one pointer per 64 properties, plus the changes. Its [`Shape`] is still exact.
 
 use std::sync::Arc;
 
@@ -13,7 +11,7 @@ use crate::text::Text;
 pub(crate) const SHARED_MIN: usize = 128;
 
 impl ObjectData {
-    /// An object; its properties are brought into JavaScript's order.
+    /// Creates an object, sorting its properties into JavaScript's order.
     pub(super) fn new(mut properties: PropertyTable<Data>) -> Result<Arc<ObjectData>, TooDeep> {
         properties.normalise();
         if properties.len() < SHARED_MIN {
@@ -44,17 +42,17 @@ impl ObjectData {
         }))
     }
 
-    /// The properties, in JavaScript's order.
+    /// Returns the properties in JavaScript's order.
     pub fn properties(&self) -> &PropertyTable<Data> {
         &self.properties
     }
 
-    /// Whether objects made from it share its structure.
+    /// Returns whether modified copies share its structure.
     pub(crate) fn is_large(&self) -> bool {
         self.properties.len() >= SHARED_MIN
     }
 
-    /// The same object with other values for some keys, and more keys behind its own.
+    /// Returns a copy with some properties replaced or appended.
     pub(crate) fn with(
         &self,
         changes: impl Iterator<Item = (Text, Data)>,
@@ -84,7 +82,7 @@ impl ObjectData {
 }
 
 impl Shape {
-    /// Adds the properties of a part of the same object.
+    /// Merges the shape of one chunk.
     fn include_part(&mut self, part: Shape) {
         self.depth = self.depth.max(part.depth);
         self.byte_count = self.byte_count.saturating_add(part.byte_count);
@@ -94,7 +92,7 @@ impl Shape {
     }
 }
 
-/// The shape of a chunk of properties.
+/// Returns the shape of a chunk of properties.
 fn part(properties: &PropertyTable<Data>, at: usize) -> Shape {
     let mut shape = Shape::default();
     for (key, value) in properties.chunk(at) {
@@ -134,7 +132,7 @@ mod tests {
             let at_once = ObjectData::new(table).unwrap();
             assert_eq!(second.shape, at_once.shape);
             assert!(second.properties().iter().eq(at_once.properties().iter()));
-            // And back: nothing of what was there is remembered.
+            // Reverting the changes restores the shape.
             let back = [
                 ("p1", Data::Number(1.0)),
                 ("new", Data::Null),

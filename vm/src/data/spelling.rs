@@ -1,11 +1,11 @@
-//! Texts that look the same and are written with other characters: `é` is one, or an `e` and an accent.
+//! Unicode-equivalent spellings, for looking up names and keys that users type.
 //!
-//! Before: names and keys as people type them. After: who looks for what they mean. Leaves to others: scripts, which
-//! compare exactly and have `normalize`.
+//! For example, `é` can be one character, or `e` and a combining accent. Scripts are not affected: they compare strings
+//! exactly.
 
 use unicode_normalization::UnicodeNormalization;
 
-/// The other ways to write a text: composed, as keyboards do it, and decomposed, as some file systems do.
+/// Returns the composed (NFC) and decomposed (NFD) forms of a string that differ from it.
 pub fn spellings(text: &str) -> Vec<String> {
     if text.is_ascii() {
         return Vec::new();

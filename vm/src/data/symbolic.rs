@@ -1,12 +1,9 @@
-//! Replacing symbolic addresses by the ones that a running instance knows.
-//!
-//! Before: a captured value or constant that holds `self`, `outbox` or a child. After: the machine,
-//! which must never see a symbolic address at the run stage. Shares every part that holds none.
+//! Resolves symbolic addresses, such as `self`, `outbox` or a child, in constants and captures.
 
 use super::{Data, PropertyTable, Symbolic, TooDeep};
 
 impl Data {
-    /// The same value with each symbolic address replaced by what `resolve` gives for it.
+    /// Returns the value with each symbolic address replaced by the result of `resolve`. Unaffected parts are shared.
     pub fn resolve_symbolic(&self, resolve: &dyn Fn(Symbolic) -> Data) -> Result<Data, TooDeep> {
         if !self.shape().has_symbolic {
             return Ok(self.clone());

@@ -1,4 +1,4 @@
-//! Tests of data: JSON both ways, the codec, bounds.
+//! Tests of JSON conversion, the binary encoding and size limits.
 
 use super::*;
 use crate::limits::Limits;
@@ -132,7 +132,7 @@ fn expressions_and_matches_keep_their_parts() {
         Data::regular_expression(Text::from("a/é"), Flags::default())
     );
     assert_eq!(expression.to_json(), "\"/a/é/gi\"");
-    // Flags that exclude each other, and an empty table, are never written.
+    // Mutually exclusive flags and an empty table of named properties are invalid.
     assert_eq!(
         Data::decode(&[20, 0b0110_0000, 0]),
         Err(DecodeError::Malformed)
@@ -150,6 +150,6 @@ fn one_letter_beyond_ascii_does_not_double_a_text() {
     assert_eq!(Data::decode(&compact), Ok(data.clone()));
     assert!(compact.len() < 2050, "{}", compact.len());
     assert!(data.encode().len() > 3000);
-    // What is ASCII is never written so.
+    // An ASCII string never uses the compact tag.
     assert_eq!(Data::decode(&[22, 1, b'x']), Err(DecodeError::Malformed));
 }

@@ -1,14 +1,12 @@
-//! Values: what the machine works on.
+//! [`Value`]: the values of a running script.
 //!
-//! Before: data that enters a turn, literals, built-ins. After: `freeze`, which makes data of them.
-//! Guarantees: 16 bytes, copied without a count of anything; frozen data is read in place; handles lead
-//! into a `Heap` that lives for one turn or for the build stage, and mean nothing outside it.
+//! A value is 16 bytes and `Copy`, without reference counts. It borrows frozen data instead of copying it. Its ids are
+//! valid only for one `Heap`, which lives for one turn or for the build stage.
 
 use crate::data::Data;
 use crate::text::Text;
 
-/// A value of a running script. It is copied freely: what it leads to lives in the arena of the turn,
-/// in the program, or in the heap.
+/// A value of a running script. It refers to the turn's arena, the program or the heap.
 #[derive(Clone, Copy, Debug)]
 pub enum Value<'p> {
     /// `undefined`
@@ -21,11 +19,11 @@ pub enum Value<'p> {
     Number(Double),
     /// A string.
     Text(&'p Text),
-    /// A frozen value that is none of those above. Compounds can not be written to.
+    /// Any other immutable value.
     Frozen(&'p Data),
-    /// An object of the heap: plain, error, map, set, date.
+    /// A heap object: a plain object, error, map, set, date or regular expression.
     Object(ObjectId),
-    /// An array of the heap.
+    /// A heap array.
     Array(ArrayId),
     /// A function with captured cells.
     Closure(ClosureId),
@@ -33,54 +31,53 @@ pub enum Value<'p> {
     Native(NativeIndex),
     /// An iterator in progress.
     Iterator(IteratorId),
-    /// Something that the build stage owns: a command, ref, handle, helper or worker.
+    /// A value that the host owns: a command, ref, handle, helper or worker.
     Host(HostRef),
-    /// A captured variable. Only in slots, never seen by a script.
+    /// A captured variable. It occurs only in slots, and scripts never see it.
     Cell(CellId),
-    /// A `let`, `const` or parameter before its declaration ran. Never seen by a script.
+    /// A `let`, `const` or parameter whose declaration has not run. Scripts never see it.
     Uninitialised,
 }
 
-/// A double, kept as its bits. All that a value carries is a word, so that a value is a pair of words
-/// which the compiler moves in registers, never a piece of memory with a shape of its own.
+/// A double, stored as its bits. Every payload of a `Value` is one integer word, so the compiler can pass a value in
+/// two registers.
 #[derive(Clone, Copy, Debug)]
 pub struct Double(u64);
 
-/// A boolean that is a word.
+/// A boolean, stored as a word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Flag(u64);
 
-/// Index into the table of this binary. Not stable: programs hold names.
+/// An index into this binary's table of built-ins. It is not stable, so programs store names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct NativeIndex(pub u64);
 
-/// Index of an object of the heap.
+/// The index of a heap object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ObjectId(pub u64);
 
-/// Index of an array of the heap.
+/// The index of a heap array.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ArrayId(pub u64);
 
-/// Index of a closure of the heap.
+/// The index of a closure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ClosureId(pub u64);
 
-/// Index of an iterator of the heap.
+/// The index of an iterator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct IteratorId(pub u64);
 
-/// Index of a captured variable of the heap.
+/// The index of a captured variable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct CellId(pub u64);
 
-/// Something that the host (the build stage) owns: a kind, as the host numbers them, and which one of
-/// that kind. The machine never looks inside.
+/// An opaque reference to a value that the host owns: a kind and an index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct HostRef(u64);
 
 impl Double {
-    /// The number.
+    /// Returns the number.
     #[inline(always)]
     pub const fn get(self) -> f64 {
         f64::from_bits(self.0)
@@ -88,7 +85,7 @@ impl Double {
 }
 
 impl Flag {
-    /// The boolean.
+    /// Returns the boolean.
     #[inline(always)]
     pub const fn get(self) -> bool {
         self.0 != 0
@@ -96,36 +93,36 @@ impl Flag {
 }
 
 impl HostRef {
-    /// A kind, and which one of that kind.
+    /// Creates a reference.
     pub const fn new(kind: u8, index: u32) -> HostRef {
         HostRef((kind as u64) << 32 | index as u64)
     }
 
-    /// What it is.
+    /// Returns its kind.
     pub const fn kind(self) -> u8 {
         (self.0 >> 32) as u8
     }
 
-    /// Which one of that kind.
+    /// Returns its index within that kind.
     pub const fn index(self) -> u32 {
         self.0 as u32
     }
 }
 
 impl<'p> Value<'p> {
-    /// A number.
+    /// Creates a number.
     #[inline(always)]
     pub const fn number(number: f64) -> Value<'p> {
         Value::Number(Double(number.to_bits()))
     }
 
-    /// A boolean.
+    /// Creates a boolean.
     #[inline(always)]
     pub const fn boolean(boolean: bool) -> Value<'p> {
         Value::Boolean(Flag(boolean as u64))
     }
 
-    /// Data as a value.
+    /// Borrows data as a value.
     #[inline(always)]
     pub fn of(data: &'p Data) -> Value<'p> {
         match data {
@@ -136,8 +133,8 @@ impl<'p> Value<'p> {
         }
     }
 
-    /// Of what takes one of few values. By itself, so that the others are told apart by two comparisons and no
-    /// jump through a table, which cannot be foreseen.
+    /// Converts a boolean, `null` or `undefined`. Keeping this out of line lets `of` use two comparisons instead of a
+    /// poorly predicted jump table.
     #[inline(never)]
     fn of_few(data: &'p Data) -> Value<'p> {
         match data {
@@ -147,8 +144,8 @@ impl<'p> Value<'p> {
         }
     }
 
-    /// The value, as two words. A copy from place to place is made in one piece of sixteen bytes, which
-    /// waits until both words have left the processor's store buffer, where they were just written.
+    /// Copies the value as two words. A single 16-byte copy of a value that was just written would stall until both
+    /// words leave the processor's store buffer.
     #[inline(always)]
     pub(crate) fn by_words(self) -> Value<'p> {
         match self {
@@ -157,7 +154,7 @@ impl<'p> Value<'p> {
         }
     }
 
-    /// The same as data, where it is frozen.
+    /// Converts it to data if it is immutable.
     pub fn as_data(&self) -> Option<Data> {
         Some(match *self {
             Value::Undefined => Data::Undefined,
@@ -170,7 +167,7 @@ impl<'p> Value<'p> {
         })
     }
 
-    /// The number, where this is one.
+    /// Returns the number if this is one.
     #[inline(always)]
     pub fn as_number(&self) -> Option<f64> {
         match self {
@@ -179,7 +176,7 @@ impl<'p> Value<'p> {
         }
     }
 
-    /// The number, where it is one that items of an array can have.
+    /// Returns the number if it is an integer that can index an array.
     #[inline(always)]
     pub fn as_index(&self) -> Option<usize> {
         let number = self.as_number()?;
@@ -187,7 +184,7 @@ impl<'p> Value<'p> {
         (f64::from(index) == number).then_some(index as usize)
     }
 
-    /// The text, where this is one.
+    /// Returns the string if this is one.
     #[inline(always)]
     pub fn as_text(&self) -> Option<&'p Text> {
         match self {
@@ -196,19 +193,19 @@ impl<'p> Value<'p> {
         }
     }
 
-    /// Whether this is `undefined`.
+    /// Returns whether it is `undefined`.
     #[inline(always)]
     pub fn is_undefined(&self) -> bool {
         matches!(self, Value::Undefined)
     }
 
-    /// Whether this is `undefined` or `null`.
+    /// Returns whether it is `undefined` or `null`.
     #[inline(always)]
     pub fn is_nullish(&self) -> bool {
         matches!(self, Value::Undefined | Value::Null)
     }
 
-    /// Whether it is a primitive of the language.
+    /// Returns whether it is a JavaScript primitive.
     pub fn is_primitive(&self) -> bool {
         matches!(
             self,
@@ -216,7 +213,7 @@ impl<'p> Value<'p> {
         )
     }
 
-    /// Whether it is no object to a script: a number, a text, an address, … .
+    /// Returns whether it is a primitive, or a frozen value without parts such as an address.
     pub fn is_scalar(&self) -> bool {
         match self {
             Value::Frozen(data) => data.shape().depth == 0,
@@ -224,7 +221,7 @@ impl<'p> Value<'p> {
         }
     }
 
-    /// Whether it can be called.
+    /// Returns whether it is a function.
     pub fn is_function(&self) -> bool {
         matches!(
             self,
@@ -252,7 +249,7 @@ pub fn strict_equal<'p>(left: &Value<'p>, right: &Value<'p>) -> bool {
     }
 }
 
-/// `SameValueZero`: as `===`, but NaN equals NaN.
+/// `SameValueZero`: like `===`, but NaN equals NaN.
 pub fn same_value_zero<'p>(left: &Value<'p>, right: &Value<'p>) -> bool {
     let is_nan = |value: &Value<'p>| value.as_number().is_some_and(f64::is_nan);
     strict_equal(left, right) || (is_nan(left) && is_nan(right))

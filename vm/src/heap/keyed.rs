@@ -1,8 +1,7 @@
-//! Entries of maps and sets of the heap.
+//! Entries of mutable maps and sets.
 //!
-//! Before: the built-ins of `Map` and `Set`. Guarantees: keys by SameValueZero, frozen compounds by their
-//! content; the order of insertion; finding a key does not slow down as entries are added. The order
-//! of hashes never shows. A map made of a frozen one takes its index over.
+//! Keys compare by SameValueZero, except that frozen arrays and objects compare by content. Iteration follows insertion
+//! order and never exposes hash order. Lookup takes constant time. A map created from a frozen map shares its index.
 
 use std::sync::Arc;
 
@@ -11,20 +10,20 @@ use crate::data::index::{Buckets, FrozenIndex, Index};
 use crate::data::keys::{LINEAR_MAX, hash, is_same};
 use crate::data::value::Value;
 
-/// Entries of a map or set; of a set the value of each is the key again.
+/// The entries of a map or set. In a set, each entry's value equals its key.
 #[derive(Clone, Debug, Default)]
 pub struct KeyedEntries<'p> {
-    /// In the order of insertion; a removed entry leaves `None`.
+    /// In insertion order. A removed entry leaves `None`.
     entries: Vec<Option<(Value<'p>, Value<'p>)>>,
-    /// None while there are few entries.
+    /// Empty while there are few enough entries for a linear search.
     index: Index,
     live: usize,
-    /// Whether a key is something of the heap, which is another key once it is frozen.
+    /// Whether a key is a heap object. Such a key compares by identity, and hashes differently once it is frozen.
     has_identities: bool,
 }
 
 impl<'p> KeyedEntries<'p> {
-    /// The entries of a frozen map. Its keys differ.
+    /// Copies the entries of a frozen map, whose keys are known to be distinct.
     pub(crate) fn of_map(map: &'p MapData) -> Self {
         let entries = map.entries().iter();
         let entries: Vec<_> = entries
@@ -44,7 +43,7 @@ impl<'p> KeyedEntries<'p> {
         }
     }
 
-    /// The index for the same keys once they are frozen, where it is one for them.
+    /// Returns the index for the frozen map, or an empty one if freezing changes hashes or positions.
     pub(crate) fn freeze_index(&mut self) -> FrozenIndex {
         match self.has_identities || self.live < self.entries.len() {
             true => FrozenIndex::default(),
@@ -52,27 +51,27 @@ impl<'p> KeyedEntries<'p> {
         }
     }
 
-    /// How many entries there are.
+    /// Returns the number of entries.
     pub fn len(&self) -> usize {
         self.live
     }
 
-    /// Whether there are none.
+    /// Returns whether there are no entries.
     pub fn is_empty(&self) -> bool {
         self.live == 0
     }
 
-    /// Places of entries, those that were removed included.
+    /// Returns the number of positions, including those of removed entries.
     pub fn places(&self) -> usize {
         self.entries.len()
     }
 
-    /// What is at a place: `None` behind the last, `Some(None)` where an entry was removed.
+    /// Returns the entry at a position: `None` past the end, `Some(None)` if it was removed.
     pub fn at(&self, place: usize) -> Option<&Option<(Value<'p>, Value<'p>)>> {
         self.entries.get(place)
     }
 
-    /// The first entry from a place on, and its place.
+    /// Returns the first entry at or after a position, with its position.
     pub fn next(&self, place: usize) -> Option<(usize, &(Value<'p>, Value<'p>))> {
         let entries = self.entries.iter().enumerate().skip(place);
         entries
@@ -80,18 +79,18 @@ impl<'p> KeyedEntries<'p> {
             .next()
     }
 
-    /// All entries.
+    /// Iterates over the entries in insertion order.
     pub fn iter(&self) -> impl Iterator<Item = &(Value<'p>, Value<'p>)> {
         self.entries.iter().flatten()
     }
 
-    /// The value of a key.
+    /// Returns the value of a key.
     pub fn get(&self, key: &Value<'p>) -> Option<&Value<'p>> {
         let place = self.find(key)?;
         self.entries[place].as_ref().map(|(_, value)| value)
     }
 
-    /// Replaces the value of a key that is there; else gives the value back.
+    /// Replaces the value of an existing key. Returns the value as an error if the key is absent.
     pub fn replace(&mut self, key: &Value<'p>, value: Value<'p>) -> Result<(), Value<'p>> {
         let place = self.find(key);
         match place.and_then(|place| self.entries[place].as_mut()) {
@@ -103,7 +102,7 @@ impl<'p> KeyedEntries<'p> {
         }
     }
 
-    /// Adds an entry whose key is not there, behind the others. -0 becomes 0.
+    /// Appends an entry whose key is absent. The key -0 is stored as 0.
     pub fn push(&mut self, key: Value<'p>, value: Value<'p>) {
         let key = match key.as_number() {
             Some(number) => Value::number(number + 0.0),
@@ -127,7 +126,7 @@ impl<'p> KeyedEntries<'p> {
         }
     }
 
-    /// Removes a key; whether it was there. Its place stays, for iterations in progress.
+    /// Removes a key and returns whether it was present. Its position stays reserved for iterations in progress.
     pub fn remove(&mut self, key: &Value<'p>) -> bool {
         let Some(place) = self.find(key) else {
             return false;
@@ -137,7 +136,7 @@ impl<'p> KeyedEntries<'p> {
         true
     }
 
-    /// Removes everything. The places stay.
+    /// Removes all entries. Their positions stay reserved.
     pub fn clear(&mut self) {
         self.entries.fill_with(|| None);
         self.live = 0;

@@ -1,8 +1,7 @@
-//! The heap of one turn: everything mutable that a script makes.
+//! The heap of one turn, which holds all mutable values.
 //!
-//! Before: object and array literals, closures, built-ins. After: `freeze`; then all of it is
-//! dropped at once. Guarantees: no reference counts between objects, so cycles are no problem and
-//! dropping never recurses; what is allocated is charged by the machine, not here.
+//! Objects refer to each other by index and are all dropped at the end of the turn, so cycles do not leak and dropping
+//! never recurses. The interpreter meters allocations; the heap does not.
 
 mod keyed;
 
@@ -16,7 +15,7 @@ use crate::text::Text;
 
 pub use keyed::KeyedEntries;
 
-/// All mutable things of one turn.
+/// The mutable values of one turn.
 #[derive(Debug, Default)]
 pub struct Heap<'p> {
     objects: Vec<HeapObject<'p>>,
@@ -24,27 +23,27 @@ pub struct Heap<'p> {
     closures: Vec<Closure<'p>>,
     cells: Vec<Value<'p>>,
     iterators: Vec<IteratorState<'p>>,
-    /// What matches hold besides their items, by array, in the order of their ids.
+    /// The named properties of regular expression match arrays, sorted by array id.
     named: Vec<(ArrayId, PropertyTable<Value<'p>>)>,
-    /// What `Object.freeze` was called on: objects and arrays that can not be written to.
+    /// The objects and arrays that were passed to `Object.freeze`.
     locked: Option<std::collections::BTreeSet<(bool, u64)>>,
     /// Objects without a prototype.
     bare: Option<std::collections::BTreeSet<u64>>,
 }
 
-/// An object: what it is, and its own properties.
+/// A mutable object.
 #[derive(Debug)]
 pub struct HeapObject<'p> {
-    /// What kind of object.
+    /// The kind of object.
     pub kind: ObjectKind<'p>,
-    /// Its own properties, but for those of its base.
+    /// Its own properties, excluding those of `base`.
     pub properties: PropertyTable<Value<'p>>,
-    /// A large frozen object whose properties it has as well, before its own: what was spread first
-    /// into a literal. Its own win.
+    /// A large frozen object that was spread first into the literal, shared instead of copied. Its properties come
+    /// first in iteration order, and `properties` overrides them.
     pub base: Option<&'p Arc<ObjectData>>,
 }
 
-/// The kinds of object.
+/// The kind of a heap object.
 #[derive(Debug)]
 pub enum ObjectKind<'p> {
     /// `{}`
@@ -53,25 +52,25 @@ pub enum ObjectKind<'p> {
     Error(ErrorKind),
     /// A `Date`: milliseconds since 1970 UTC, or NaN.
     Date(f64),
-    /// A regular expression, and its `lastIndex`, which may be any value.
+    /// A regular expression and its `lastIndex`, which may be any value.
     RegExp(Arc<RegExpData>, Value<'p>),
-    /// A `Map`: keys and values in the order of insertion.
+    /// A `Map`.
     Map(Box<KeyedEntries<'p>>),
-    /// A `Set`: values in the order of insertion; the value of each entry is unused.
+    /// A `Set`.
     Set(Box<KeyedEntries<'p>>),
 }
 
-/// A function and the cells that it captured.
+/// A function and its captured variables.
 #[derive(Debug)]
 pub struct Closure<'p> {
-    /// Its steps: calls find them at once.
+    /// The executable form, stored here to save a lookup per call.
     pub(crate) steps: &'p Steps,
-    /// Its captured variables: `Value::Cell`, or the value itself where nobody assigns it.
+    /// The captured variables: a `Value::Cell`, or the value itself if the variable is never assigned.
     pub captures: Box<[Value<'p>]>,
 }
 
 impl Closure<'_> {
-    /// Which function of the code it is.
+    /// Returns the index of its function.
     pub fn function(&self) -> FunctionIndex {
         self.steps.index
     }
@@ -80,32 +79,32 @@ impl Closure<'_> {
 /// An iteration in progress.
 #[derive(Clone, Debug)]
 pub struct IteratorState<'p> {
-    /// What is iterated.
+    /// The value being iterated.
     pub source: Value<'p>,
-    /// What each step gives.
+    /// The kind of item that each step yields.
     pub kind: IteratorKind,
-    /// The next place.
+    /// The next position.
     pub next: usize,
 }
 
-/// What a step of an iteration gives.
+/// The kind of item that an iterator yields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IteratorKind {
-    /// Items of an array, code points of a text, values of a set.
+    /// Array items, the code points of a string, or set values.
     Values,
-    /// Indices of an array, keys of a map.
+    /// Array indices or map keys.
     Keys,
-    /// Pairs of both.
+    /// Key-value pairs.
     Entries,
-    /// Keys of an object for `for…in`: the source is an array of keys, the second the object.
+    /// Property names for `for…in`. The source is the array of names.
     PropertyNames(ObjectOrNothing),
 }
 
-/// The object whose keys a `for…in` walks, where keys may vanish meanwhile.
+/// The object of a `for…in` loop, if its keys can be deleted during the loop.
 pub type ObjectOrNothing = Option<ObjectId>;
 
 impl<'p> HeapObject<'p> {
-    /// A plain object.
+    /// Creates a plain object.
     pub fn plain(properties: PropertyTable<Value<'p>>) -> HeapObject<'p> {
         HeapObject {
             kind: ObjectKind::Plain,
@@ -114,7 +113,7 @@ impl<'p> HeapObject<'p> {
         }
     }
 
-    /// The value of a property.
+    /// Returns the value of a property.
     pub fn get(&self, key: &Text) -> Option<Value<'p>> {
         if let Some(value) = self.properties.get(key) {
             return Some(*value);
@@ -122,12 +121,12 @@ impl<'p> HeapObject<'p> {
         self.base?.properties().get(key).map(Value::of)
     }
 
-    /// Whether it has no properties.
+    /// Returns whether it has no properties.
     pub fn is_empty(&self) -> bool {
         self.properties.is_empty() && self.base.is_none()
     }
 
-    /// Its own properties and those of its base.
+    /// Returns its own properties merged with those of its base.
     pub fn all_properties(&self) -> PropertyTable<Value<'p>> {
         let Some(base) = self.base else {
             return self.properties.clone();
@@ -139,7 +138,7 @@ impl<'p> HeapObject<'p> {
         all
     }
 
-    /// Makes the properties of its base its own.
+    /// Copies the properties of its base into the object and drops the base.
     pub fn settle(&mut self) {
         if self.base.is_some() {
             self.properties = self.all_properties();
@@ -179,27 +178,27 @@ impl<'p> Heap<'p> {
         IteratorId(self.iterators.len() as u64 - 1)
     }
 
-    /// An object.
+    /// Returns an object.
     pub fn object(&self, id: ObjectId) -> &HeapObject<'p> {
         &self.objects[id.0 as usize]
     }
 
-    /// An object, to change it.
+    /// Returns an object for modification.
     pub fn object_mut(&mut self, id: ObjectId) -> &mut HeapObject<'p> {
         &mut self.objects[id.0 as usize]
     }
 
-    /// The items of an array.
+    /// Returns the items of an array.
     pub fn array(&self, id: ArrayId) -> &[Value<'p>] {
         &self.arrays[id.0 as usize]
     }
 
-    /// The items of an array, to change them.
+    /// Returns the items of an array for modification.
     pub fn array_mut(&mut self, id: ArrayId) -> &mut Vec<Value<'p>> {
         &mut self.arrays[id.0 as usize]
     }
 
-    /// Gives an array properties besides its items: those of a match.
+    /// Sets the named properties of a regular expression match array.
     pub fn name_parts(&mut self, id: ArrayId, named: PropertyTable<Value<'p>>) {
         match self.named.binary_search_by_key(&id, |(id, _)| *id) {
             Ok(at) => self.named[at].1 = named,
@@ -207,7 +206,7 @@ impl<'p> Heap<'p> {
         }
     }
 
-    /// What an array holds besides its items.
+    /// Returns the named properties of a match array.
     #[inline]
     pub fn named(&self, id: ArrayId) -> Option<&PropertyTable<Value<'p>>> {
         if self.named.is_empty() {
@@ -217,12 +216,12 @@ impl<'p> Heap<'p> {
         Some(&self.named[at].1)
     }
 
-    /// A closure.
+    /// Returns a closure.
     pub fn closure(&self, id: ClosureId) -> &Closure<'p> {
         &self.closures[id.0 as usize]
     }
 
-    /// The value of a captured variable.
+    /// Returns the value of a captured variable.
     pub fn cell(&self, id: CellId) -> &Value<'p> {
         &self.cells[id.0 as usize]
     }
@@ -232,17 +231,17 @@ impl<'p> Heap<'p> {
         self.cells[id.0 as usize] = value;
     }
 
-    /// An iterator.
+    /// Returns an iterator.
     pub fn iterator(&self, id: IteratorId) -> &IteratorState<'p> {
         &self.iterators[id.0 as usize]
     }
 
-    /// An iterator, to advance it.
+    /// Returns an iterator for modification.
     pub fn iterator_mut(&mut self, id: IteratorId) -> &mut IteratorState<'p> {
         &mut self.iterators[id.0 as usize]
     }
 
-    /// Whether it has no room that another turn could use.
+    /// Returns whether it has no allocations that another turn could reuse.
     pub(crate) fn has_no_room(&self) -> bool {
         self.objects.capacity() == 0
             && self.arrays.capacity() == 0
@@ -251,18 +250,18 @@ impl<'p> Heap<'p> {
             && self.iterators.capacity() == 0
     }
 
-    /// How many objects and arrays there are.
+    /// Returns the current numbers of objects and arrays, for `truncate`.
     pub fn mark(&self) -> (usize, usize) {
         (self.objects.len(), self.arrays.len())
     }
 
-    /// Forgets the objects and arrays that were made since then. Nothing may lead to them.
+    /// Drops the objects and arrays created since a `mark`. They must be unreachable.
     pub(crate) fn forget_since(&mut self, (objects, arrays): (usize, usize)) {
         self.objects.truncate(objects);
         self.arrays.truncate(arrays);
     }
 
-    /// Forgets everything.
+    /// Drops all values.
     pub fn clear(&mut self) {
         self.objects.clear();
         self.arrays.clear();
@@ -274,7 +273,7 @@ impl<'p> Heap<'p> {
         self.bare = None;
     }
 
-    /// The same memory with nothing in it, for another turn.
+    /// Empties the heap and keeps its allocations for another turn.
     pub(crate) fn emptied(self) -> Heap<'static> {
         Heap {
             objects: emptied(self.objects),
@@ -287,14 +286,14 @@ impl<'p> Heap<'p> {
         }
     }
 
-    /// Leaves an object with what it holds itself.
+    /// Removes the prototype of an object.
     pub fn take_prototype(&mut self, value: &Value<'p>) {
         if let Value::Object(id) = value {
             self.bare.get_or_insert_default().insert(id.0);
         }
     }
 
-    /// Whether a value is an object without a prototype.
+    /// Returns whether a value is an object without a prototype.
     #[inline]
     pub fn is_bare(&self, value: &Value<'p>) -> bool {
         match (&self.bare, value) {
@@ -303,12 +302,12 @@ impl<'p> Heap<'p> {
         }
     }
 
-    /// Makes writing to an object or array an error from now on.
+    /// Makes an object or array read-only.
     pub fn lock(&mut self, value: &Value<'p>) {
         self.locked.get_or_insert_default().extend(lock_key(value));
     }
 
-    /// Whether writing to a value is an error because it was locked.
+    /// Returns whether a value was made read-only by `lock`.
     #[inline]
     pub fn is_locked(&self, value: &Value<'p>) -> bool {
         let is_in = |locked: &std::collections::BTreeSet<_>| {
@@ -318,10 +317,10 @@ impl<'p> Heap<'p> {
     }
 }
 
-/// A vector of more things than this is not kept for another turn.
+/// The largest vector capacity that is kept for another turn.
 const KEPT_MAX: usize = 4_096;
 
-/// An empty vector in the memory of another one: things of one kind differ in what they borrow alone.
+/// Reuses the allocation of a vector for an element type that differs only in its lifetime.
 pub(crate) fn emptied<A, B>(mut things: Vec<A>) -> Vec<B> {
     if things.capacity() == 0 || things.capacity() > KEPT_MAX {
         return Vec::new();

@@ -1,7 +1,6 @@
-//! Arithmetic, bitwise and text operators.
+//! Arithmetic, bitwise and string operators, as ECMAScript defines them.
 //!
-//! Before: `dispatch`. Guarantees: IEEE doubles and 32-bit integers as ECMAScript has them; `**`
-//! from the portable implementation of `libm`; new texts are charged before they are made.
+//! `**` uses the portable implementation in `libm`. A new string is charged before it is allocated.
 
 use super::Machine;
 use super::comparison::primitive_number;
@@ -15,11 +14,11 @@ use crate::machine::host::Misuse;
 use crate::text::Text;
 use crate::text::number::{to_int32, to_uint32};
 
-/// Texts longer than this are refused, as engines do; in UTF-16 units.
+/// The maximum string length in UTF-16 units, similar to other JavaScript engines.
 const TEXT_UNITS_MAX: usize = 1 << 29;
 
 impl<'p> Machine<'p> {
-    /// An operator of two values that are not both numbers.
+    /// Applies a binary operator to values that are not both numbers.
     pub(super) fn binary(
         &mut self,
         operator: Instruction,
@@ -46,7 +45,7 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    /// An operator of a value that is no number, and a small number on its right.
+    /// Applies a binary operator to a non-number and an integer constant.
     pub(super) fn binary_integer(
         &mut self,
         operator: Instruction,
@@ -60,7 +59,7 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    /// An operator of one value.
+    /// Applies a unary operator.
     pub(super) fn unary(
         &mut self,
         operator: Instruction,
@@ -73,7 +72,7 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    /// Operators of what is on top of the stack.
+    /// Applies a unary operator or a template to the top of the stack.
     pub(super) fn on_top(&mut self, instruction: Instruction) -> Result<(), Trap> {
         if let Instruction::Template(parts) = instruction {
             return self.template(usize::from(parts));
@@ -114,14 +113,14 @@ impl<'p> Machine<'p> {
         ))
     }
 
-    /// Both texts, one behind the other; charged and counted.
+    /// Concatenates two strings, charging memory and instructions.
     pub fn concat(&mut self, left: &Text, right: &Text) -> Result<Value<'p>, Trap> {
         let bytes = left.byte_size() + right.byte_size();
         self.charge_concat(left.len() + right.len(), bytes)?;
         Ok(self.text(left.concat(right)))
     }
 
-    /// Charges and counts a text that others are joined to.
+    /// Charges memory and instructions for a concatenation.
     fn charge_concat(&mut self, units: usize, bytes: usize) -> Result<(), Trap> {
         if units > TEXT_UNITS_MAX {
             return Err(self.range_error("Invalid string length"));
@@ -146,7 +145,7 @@ impl<'p> Machine<'p> {
         })
     }
 
-    /// Joins so many texts, and what becomes text, from the top of the stack.
+    /// Converts the top `parts` values of the stack to strings and joins them.
     fn template(&mut self, parts: usize) -> Result<(), Trap> {
         let from = self.stack.len() - parts;
         for at in from..from + parts {
@@ -165,7 +164,7 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    /// Makes a part of a template a text, as it is now.
+    /// Converts a template part to a string now, before later parts can modify it.
     #[inline]
     pub(super) fn text_step(&mut self, to: usize, from: usize) -> Result<(), Trap> {
         match &self.stack[from] {
@@ -191,7 +190,7 @@ impl<'p> Machine<'p> {
     }
 }
 
-/// An operator of numbers, the right one small.
+/// Applies an operator to a number and an integer constant.
 #[inline(never)]
 pub(super) fn apply_integer(operator: Operator, left: f64, number: i32) -> f64 {
     apply(operator.instruction(), left, f64::from(number))
@@ -209,7 +208,7 @@ pub(super) fn bit_or(left: f64, right: f64) -> f64 {
     f64::from(to_int32(left) | to_int32(right))
 }
 
-/// `%` by a small number.
+/// `%` with an integer constant.
 #[inline(always)]
 pub(super) fn remainder_of(left: f64, right: i32) -> f64 {
     let small = left as i32;
@@ -219,7 +218,7 @@ pub(super) fn remainder_of(left: f64, right: i32) -> f64 {
     long_remainder(left, f64::from(right))
 }
 
-/// An operator of numbers.
+/// Applies an operator to two numbers.
 #[inline(never)]
 pub(super) fn apply(instruction: Instruction, left: f64, right: f64) -> f64 {
     let shift = || to_uint32(right) & 31;
@@ -240,7 +239,7 @@ pub(super) fn apply(instruction: Instruction, left: f64, right: f64) -> f64 {
     }
 }
 
-/// `%`: of small whole numbers without the long way that doubles take.
+/// `%`, with a fast path for small positive integers.
 #[inline(always)]
 pub(super) fn remainder(left: f64, right: f64) -> f64 {
     let (small_left, small_right) = (left as i32, right as i32);
@@ -260,7 +259,7 @@ fn long_remainder(left: f64, right: f64) -> f64 {
     left % right
 }
 
-/// `Number::exponentiate`: as `pow`, but one to the power of infinity or NaN is NaN.
+/// `Number::exponentiate`: like `pow`, except that 1 to the power of infinity or NaN is NaN.
 pub fn power(base: f64, exponent: f64) -> f64 {
     if exponent.is_nan() || (exponent.is_infinite() && base.abs() == 1.0) {
         return f64::NAN;

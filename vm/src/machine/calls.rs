@@ -1,8 +1,7 @@
-//! Calls: of closures, frozen functions, built-ins and host values.
+//! Calls to closures, frozen functions, built-ins and host values.
 //!
-//! Before: call instructions, built-ins with callbacks, the control level. After: `frames`.
-//! Guarantees: a script function that calls a script function uses no more of the node's stack;
-//! built-ins with callbacks do, and are limited by `native_depth`.
+//! A call between script functions does not grow the native stack. A callback from a built-in does, and is limited by
+//! `native_depth`.
 
 use super::Machine;
 use super::frames::Captured;
@@ -14,29 +13,29 @@ use crate::error::Trap;
 use crate::limits::Limit;
 use crate::machine::host::Misuse;
 
-/// What calling a built-in counts besides its own work.
+/// The fixed cost of calling a built-in, in instructions.
 pub(super) const NATIVE_INSTRUCTIONS: u64 = 5;
 
-/// What an instruction has done to the flow.
+/// The effect of a step on control flow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Flow {
-    /// The next step of the innermost call follows.
+    /// Continue with the next step.
     Next,
-    /// The step that the frame names follows.
+    /// Continue with the step stored in the frame.
     Jump,
-    /// Another call is the innermost one now.
+    /// Continue in another frame.
     Call,
 }
 
-/// What a built-in calls for each of some items. What kind of function it is was found out.
+/// A callback, resolved once so that a built-in can call it repeatedly.
 pub(crate) struct Callback<'p> {
     function: Value<'p>,
     called: Option<(&'p Steps, Captured<'p>)>,
-    /// How many instructions lie before where the built-in is called.
+    /// The instruction offset of the call to the built-in.
     counted: u32,
 }
 
-/// How many of so many arguments a function names.
+/// Returns how many of the arguments the function has parameters for.
 #[inline(always)]
 fn wanted_of(steps: &Steps, arguments: usize) -> usize {
     match steps.has_rest {
@@ -46,7 +45,7 @@ fn wanted_of(steps: &Steps, arguments: usize) -> usize {
 }
 
 impl<'p> Machine<'p> {
-    /// Calls a function (a closure, a frozen function, a built-in, a host value) to its end.
+    /// Calls a closure, frozen function, built-in or host value, and returns its result.
     pub fn call(
         &mut self,
         function: &Value<'p>,
@@ -55,7 +54,7 @@ impl<'p> Machine<'p> {
         self.call_with_receiver(function, &Value::Undefined, arguments)
     }
 
-    /// Calls with a receiver, which only built-ins see.
+    /// Calls a function with a receiver. Only built-ins can access the receiver.
     pub fn call_with_receiver(
         &mut self,
         function: &Value<'p>,
@@ -77,7 +76,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// Counts a call that uses the node's own stack. To be undone when the call ends.
+    /// Increments `native_depth`. The caller must decrement it when the call returns.
     #[inline(always)]
     pub(super) fn enter_native(&mut self) -> Result<(), Trap> {
         if self.native_depth >= self.limits.native_depth {
@@ -91,7 +90,6 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    /// Calls a script function.
     #[inline]
     fn call_script(
         &mut self,
@@ -113,7 +111,7 @@ impl<'p> Machine<'p> {
         self.run_call(called, (at, wanted), counted)
     }
 
-    /// What a built-in calls for each of some items.
+    /// Resolves a function for repeated calls with `call_back`.
     #[inline]
     pub(crate) fn callback(&self, function: &Value<'p>) -> Callback<'p> {
         Callback {
@@ -123,7 +121,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// Calls it for an item.
+    /// Calls a callback.
     #[inline(always)]
     pub(crate) fn call_back<const COUNT: usize>(
         &mut self,
@@ -144,7 +142,7 @@ impl<'p> Machine<'p> {
         self.run_call(called, (at, wanted), callback.counted)
     }
 
-    /// Runs the script function at a place of the stack, with its arguments behind it, to its end.
+    /// Runs the script function at stack position `at` to completion. Its arguments follow it on the stack.
     #[inline(always)]
     fn run_call(
         &mut self,
@@ -162,7 +160,7 @@ impl<'p> Machine<'p> {
         result
     }
 
-    /// The steps of a function of the code, and where its captured variables are.
+    /// Returns the steps and captured variables of a script function.
     #[inline(always)]
     pub(super) fn script_function(&self, function: Value<'p>) -> Option<(&'p Steps, Captured<'p>)> {
         match function {
@@ -176,8 +174,8 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// Starts a call of the function at a place of the stack, with so many arguments behind it. A
-    /// script function gets a frame, anything else runs at once; the result replaces the function.
+    /// Starts a call to the function at stack position `at`, which its arguments follow. A script function gets a new
+    /// frame; any other function runs immediately. The result replaces the function on the stack.
     pub(super) fn start_call(
         &mut self,
         at: usize,
@@ -196,7 +194,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// Calls what is no script function, with arguments from the stack.
+    /// Calls a value that is not a script function, with arguments from the stack.
     #[inline(never)]
     pub(super) fn call_at_once(
         &mut self,
@@ -211,7 +209,7 @@ impl<'p> Machine<'p> {
         Ok(Flow::Next)
     }
 
-    /// Hands so many arguments over, from a place of the stack on.
+    /// Passes `count` values from the stack to `call`, without allocating for up to two.
     #[inline]
     fn with_arguments(
         &mut self,
@@ -236,7 +234,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// Calls what is no script function.
+    /// Calls a value that is not a script function.
     fn call_other(
         &mut self,
         function: Value<'p>,
@@ -253,7 +251,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// Calls a built-in with arguments from a place of the stack on, where the result goes.
+    /// Calls a built-in with the arguments at stack position `at`, and stores the result there.
     pub(super) fn call_native_at(
         &mut self,
         native: NativeIndex,
@@ -285,7 +283,7 @@ impl<'p> Machine<'p> {
         (native.run)(self, receiver, arguments)
     }
 
-    /// Looks a method of the receiver at a place of the stack up, and starts its call.
+    /// Looks up a method of the receiver at stack position `at` and starts the call.
     pub(super) fn call_method(
         &mut self,
         key: u32,
@@ -309,7 +307,7 @@ impl<'p> Machine<'p> {
         self.start_call(at, arguments, receiver)
     }
 
-    /// Calls the function behind the receiver at a place of the stack, with arguments behind both.
+    /// Starts a call with the stack layout `receiver function arguments…` at position `at`.
     pub(super) fn call_with_receiver_at(
         &mut self,
         at: usize,
@@ -327,20 +325,20 @@ impl<'p> Machine<'p> {
         Ok(Flow::Next)
     }
 
-    /// `receiver function arguments…`
+    /// Starts a call with `receiver function arguments…` on top of the stack.
     pub(super) fn call_with_receiver_from_stack(&mut self, arguments: usize) -> Result<Flow, Trap> {
         let at = self.stack.len() - arguments - 2;
         let receiver = self.stack.remove(at);
         self.start_call(at, arguments, receiver)
     }
 
-    /// `function arguments…`
+    /// Starts a call with `function arguments…` on top of the stack.
     pub(super) fn call_from_stack(&mut self, arguments: usize) -> Result<Flow, Trap> {
         let at = self.stack.len() - arguments - 1;
         self.start_call(at, arguments, Value::Undefined)
     }
 
-    /// Spreads the array on top of the stack over it, and tells how many items it had.
+    /// Replaces the array on top of the stack with its items, and returns their number.
     pub(super) fn spread_arguments(&mut self) -> Result<usize, Trap> {
         let Value::Array(id) = self.stack.pop() else {
             return Err(self.type_error("the arguments are not an array"));

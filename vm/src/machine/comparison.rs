@@ -1,7 +1,7 @@
-//! Comparison operators, `typeof`, `in`, `instanceof`, `!`.
+//! Comparison operators, `typeof`, `in`, `instanceof` and `!`.
 //!
-//! Before: `dispatch`. Guarantees: as ECMAScript, with one addition: frozen compounds are equal when
-//! their content is, since which of them share memory differs between machines.
+//! These follow ECMAScript, except that frozen arrays and objects compare by content. Their identity is not
+//! deterministic: whether two of them share memory differs between replicas.
 
 use super::Machine;
 use super::conversion::{Preferred, is_true};
@@ -15,7 +15,7 @@ use crate::machine::host::Misuse;
 use crate::text::Text;
 use crate::text::number::text_to_number;
 
-/// Equality with a constant, which is mostly a text.
+/// Tests strict equality with a constant, which is usually a string.
 #[inline(always)]
 pub(super) fn same(value: Value<'_>, constant: &Data) -> bool {
     match (value, constant) {
@@ -25,7 +25,7 @@ pub(super) fn same(value: Value<'_>, constant: &Data) -> bool {
     }
 }
 
-/// Whether a value is a constant of the code, where that is known without counting or refusing.
+/// Fast path for equality with a constant. Returns `None` if the comparison must be metered or rejected.
 #[inline(always)]
 pub(super) fn is_constant(value: Value<'_>, code: &Code, constant: u32) -> Option<bool> {
     let constant = &code.constants[constant as usize];
@@ -36,7 +36,7 @@ pub(super) fn is_constant(value: Value<'_>, code: &Code, constant: u32) -> Optio
     }
 }
 
-/// Whether a condition takes a value as true, where it is no value of the build stage.
+/// Fast path for truthiness. Returns `None` for build-stage values and other rare kinds.
 #[inline(always)]
 pub(super) fn truth(value: Value<'_>) -> Option<bool> {
     match value {
@@ -50,7 +50,7 @@ pub(super) fn truth(value: Value<'_>) -> Option<bool> {
 }
 
 impl<'p> Machine<'p> {
-    /// `typeof`, `instanceof` and `in` of what is on top of the stack.
+    /// Applies `typeof`, `instanceof` or `in` to the top of the stack.
     pub(super) fn comparison(&mut self, instruction: Instruction) -> Result<(), Trap> {
         let right = self.pop();
         let result = match instruction {
@@ -72,7 +72,7 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    /// Whether a value is true.
+    /// Returns whether the value at a stack position is truthy.
     pub(super) fn truth(&mut self, at: usize) -> Result<bool, Trap> {
         let value = self.stack[at];
         self.condition(&value)
@@ -114,7 +114,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// Compares a value with a small number.
+    /// Compares a value with an integer constant.
     pub(super) fn compare_integer(
         &mut self,
         comparison: Comparison,
@@ -130,7 +130,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// Whether a value that is no number is a small number: there is none.
+    /// Tests strict equality with an integer constant.
     pub(super) fn equals_integer(&mut self, left: usize, number: i32) -> Result<bool, Trap> {
         match self.stack[left] {
             Value::Host(host) => Err(self.equality_misuse(host)),
@@ -138,7 +138,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// Whether a value is a constant of the code.
+    /// Tests strict equality with a constant.
     pub(super) fn equals_constant(&mut self, left: usize, constant: u32) -> Result<bool, Trap> {
         let code = self.code;
         let constant = &code.constants[constant as usize];
@@ -151,7 +151,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// What is wrong with comparing a build-stage value.
+    /// Returns the error for comparing a build-stage value.
     #[cold]
     pub(super) fn equality_misuse(&mut self, host: HostRef) -> Trap {
         let places = self.places();
@@ -192,7 +192,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// `===`, counted by the size of what is compared.
+    /// Evaluates `===`, charging instructions in proportion to the size of the operands.
     pub fn strict_equal_counted(
         &mut self,
         left: &Value<'p>,
@@ -209,7 +209,7 @@ impl<'p> Machine<'p> {
         Ok(strict_equal(left, right))
     }
 
-    /// Counts what comparing two texts may look at.
+    /// Charges instructions for comparing two strings.
     #[inline]
     fn spend_on_texts(&mut self, left: &Text, right: &Text) -> Result<(), Trap> {
         self.spend_on_units(left.len().min(right.len()))

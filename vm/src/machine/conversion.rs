@@ -1,8 +1,6 @@
-//! Conversions of ECMAScript: to primitive, number, text, property key, boolean.
+//! ECMAScript type conversions to primitives, numbers, strings, property keys and booleans.
 //!
-//! Before: operators and built-ins. Guarantees: arrays, dates, errors and objects with their own
-//! `toString` or `valueOf` become what the standard says; a build-stage value is refused through the
-//! host; nesting of arrays is bounded.
+//! Converting a build-stage value is an error, which the host reports. Recursion into nested arrays is bounded.
 
 use super::Machine;
 use crate::data::value::Value;
@@ -14,24 +12,24 @@ use crate::text::Text;
 use crate::text::date::date_text;
 use crate::text::number::{number_to_text, text_to_number};
 
-/// Whether a condition takes a number as true.
+/// Returns whether a number is truthy.
 #[inline(always)]
 pub(super) fn is_true(number: f64) -> bool {
     number != 0.0 && !number.is_nan()
 }
 
-/// Which primitive a conversion prefers.
+/// The hint of `ToPrimitive`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Preferred {
     /// Arithmetic.
     Number,
     /// Templates, keys, `String(…)`.
     Text,
-    /// `+` and `==`: text for dates, else number.
+    /// `+` and `==`: a string for dates, otherwise a number.
     Either,
 }
 
-/// Whether a condition takes a value, that is not of the build stage, as true.
+/// Returns whether a value is truthy. It must not be a build-stage value.
 pub fn is_truthy<'p>(value: &Value<'p>) -> bool {
     match value {
         Value::Undefined | Value::Null => false,
@@ -43,7 +41,7 @@ pub fn is_truthy<'p>(value: &Value<'p>) -> bool {
 }
 
 impl<'p> Machine<'p> {
-    /// Whether a condition takes the value as true.
+    /// Returns whether a value is truthy, and rejects build-stage values.
     #[inline]
     pub fn condition(&mut self, value: &Value<'p>) -> Result<bool, Trap> {
         match value {
@@ -99,15 +97,15 @@ impl<'p> Machine<'p> {
         Err(self.type_error("cannot convert object to primitive value"))
     }
 
-    /// What an object itself has under a name, and so instead of what its prototype has.
+    /// Returns an object's own `toString` or `valueOf`, which overrides that of its prototype.
     fn own_conversion(&self, value: &Value<'p>, name: &Text) -> Option<Value<'p>> {
         let is_object = matches!(value, Value::Object(_) | Value::Frozen(Data::Object(_)));
         is_object.then(|| self.own_property(value, name)).flatten()
     }
 
-    /// What `toString` of the built-in prototypes gives.
+    /// Returns the result of the built-in `toString` for a value.
     pub fn default_text(&mut self, value: &Value<'p>) -> Result<Text, Trap> {
-        // Items of arrays and messages of errors may be arrays and errors again.
+        // Arrays and errors can nest, so this recurses.
         self.enter_native()?;
         let text = self.prototype_text(value);
         self.native_depth -= 1;
@@ -180,7 +178,7 @@ impl<'p> Machine<'p> {
         Ok(name.concat(&Text::from(": ")).concat(&message))
     }
 
-    /// The items as texts with a separator between them; `undefined` and `null` are empty.
+    /// Joins the items of an array with a separator. `undefined` and `null` become empty strings.
     pub fn join(&mut self, array: &Value<'p>, separator: &Text) -> Result<Text, Trap> {
         let mut joined: Vec<u16> = Vec::new();
         let mut at = 0;
@@ -238,7 +236,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// `ToPropertyKey`: every key is a text here.
+    /// `ToPropertyKey`. There are no symbols, so every key is a string.
     pub fn to_key(&mut self, value: &Value<'p>) -> Result<Text, Trap> {
         if let Value::Host(host) = value {
             return Err(self.host.misuse(self, *host, Misuse::Element));
@@ -248,7 +246,7 @@ impl<'p> Machine<'p> {
         Ok(key)
     }
 
-    /// The receiver or argument as a function, or a `TypeError` that says what it is instead.
+    /// Throws a `TypeError` unless the value is callable.
     pub fn require_function(&mut self, value: &Value<'p>) -> Result<(), Trap> {
         if value.is_function() || matches!(value, Value::Host(_)) {
             return Ok(());
@@ -258,7 +256,7 @@ impl<'p> Machine<'p> {
     }
 }
 
-/// The text of a primitive.
+/// Converts a primitive to a string.
 pub(super) fn primitive_text(primitive: &Data) -> Text {
     match primitive {
         Data::Text(text) => text.clone(),

@@ -1,7 +1,6 @@
-//! Steps in full: whatever their operands are.
+//! The slow path of the interpreter, which executes a step with operands of any type.
 //!
-//! Before: `run`, which does in place what it can. After: one file per family of steps and
-//! instructions. Guarantees: the verifier has made sure of operands, so a missing one is a bug.
+//! `run` falls back to it. The verifier guarantees that operands exist, so a missing one is a bug.
 
 use super::Machine;
 use super::calls::Flow;
@@ -23,7 +22,7 @@ impl<'p> Machine<'p> {
         self.stack.last()
     }
 
-    /// Does a step in full, but for a call and a return, which `run` does.
+    /// Executes any step except a plain call or a return, which `run` handles.
     #[inline(never)]
     pub(super) fn step(&mut self, step: &Step, base: usize) -> Result<Flow, Trap> {
         use Step::*;
@@ -69,7 +68,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// A step that neither calls nor ends the call.
+    /// Executes a step that is neither a call nor a return.
     fn work_step(&mut self, step: &Step, base: usize) -> Result<Flow, Trap> {
         match self.jump_step(step, base)? {
             Some((target, true)) => self.jump(target),
@@ -78,7 +77,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// Of a step that may jump where to, and whether it does.
+    /// If the step is a jump, returns its target and whether it is taken.
     fn jump_step(&mut self, step: &Step, base: usize) -> Result<Option<(Target, bool)>, Trap> {
         use Step::*;
         let r = |register: Register| base + usize::from(register);
@@ -134,7 +133,7 @@ impl<'p> Machine<'p> {
         }))
     }
 
-    /// The steps that only work on values.
+    /// Executes a step that does not affect control flow.
     fn operation(&mut self, step: &Step, base: usize) -> Result<(), Trap> {
         use Step::*;
         let r = |register: Register| base + usize::from(register);
@@ -178,7 +177,7 @@ impl<'p> Machine<'p> {
         self.binary(operator, r(to), r(left), r(right))
     }
 
-    /// The operators with a small number on their right.
+    /// Executes an operator whose right operand is an integer constant.
     fn integer_step(&mut self, step: &Step, base: usize) -> Result<(), Trap> {
         use Step::*;
         let r = |register: Register| base + usize::from(register);
@@ -198,7 +197,7 @@ impl<'p> Machine<'p> {
         self.binary_integer(operator, r(to), r(left), number)
     }
 
-    /// The steps that read values, and what is left.
+    /// Executes loads and the remaining steps.
     fn value_step(&mut self, step: &Step, base: usize) -> Result<(), Trap> {
         use Step::*;
         let r = |register: Register| base + usize::from(register);
@@ -215,7 +214,7 @@ impl<'p> Machine<'p> {
             GetCell { to, slot, name } => self.get_cell(r(to), slot, name)?,
             GetChecked { to, slot, name } => self.get_slot_checked(r(to), slot, name)?,
             PushHandler { register, target } => self.push_handler(register, target.step),
-            // The others are done in families of their own.
+            // The callers handle all other steps.
             _ => {}
         }
         Ok(())
@@ -230,7 +229,7 @@ impl<'p> Machine<'p> {
         Ok(Flow::Jump)
     }
 
-    /// An instruction on operands at the top of the stack.
+    /// Executes a stack instruction that has no register form.
     #[inline(never)]
     fn stack_step(&mut self, instruction: Instruction) -> Result<Flow, Trap> {
         use Instruction::*;
@@ -258,7 +257,7 @@ impl<'p> Machine<'p> {
         Ok(flow)
     }
 
-    /// The instructions that only work on values, by family.
+    /// Executes a stack instruction that does not affect control flow.
     fn step_plain(&mut self, instruction: Instruction) -> Result<(), Trap> {
         use Instruction::*;
         match instruction {
@@ -291,7 +290,7 @@ impl<'p> Machine<'p> {
                 self.pop_handler();
                 Ok(())
             }
-            // The others are steps of their own.
+            // All other instructions are translated to register steps.
             _ => Ok(()),
         }
     }

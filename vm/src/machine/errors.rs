@@ -1,7 +1,6 @@
-//! Errors that the machine throws, and what others get to see of a trap.
+//! Creates the errors that the interpreter throws, and converts traps to [`ScriptError`]s.
 //!
-//! Before: any instruction or built-in. After: `ScriptError`, with code, message and script stack.
-//! Guarantees: making the report never fails and does not depend on the limits that are used up.
+//! The conversion never fails, even if the turn has exhausted its limits.
 
 use super::Machine;
 use crate::bytecode::Code;
@@ -14,7 +13,7 @@ use crate::machine::freeze::Purpose;
 use crate::text::Text;
 
 impl<'p> Machine<'p> {
-    /// A trap that throws a new error, as `throw new TypeError(message)` does.
+    /// Returns a trap that throws a new error, like `throw new TypeError(message)`.
     pub fn error(&mut self, kind: ErrorKind, message: impl Into<String>) -> Trap {
         let mut properties = PropertyTable::with_capacity(1);
         properties.insert(Text::from("message"), self.text(message.into()));
@@ -27,17 +26,17 @@ impl<'p> Machine<'p> {
         self.throw(Value::Object(object))
     }
 
-    /// A trap that throws a `TypeError`.
+    /// Returns a trap that throws a `TypeError`.
     pub fn type_error(&mut self, message: impl Into<String>) -> Trap {
         self.error(ErrorKind::TypeError, message)
     }
 
-    /// A trap that throws a `RangeError`.
+    /// Returns a trap that throws a `RangeError`.
     pub fn range_error(&mut self, message: impl Into<String>) -> Trap {
         self.error(ErrorKind::RangeError, message)
     }
 
-    /// A trap that says that a frozen value was to be changed; `hint` is the copying form.
+    /// Returns a trap for an attempt to modify a frozen value. `hint` shows how to make a modified copy.
     pub fn frozen_error(&mut self, what: &str, hint: &str) -> Trap {
         let mut trap = self.type_error(format!("cannot {what}: the value is frozen; write {hint}"));
         trap.0.code = Some(codes::FROZEN);
@@ -63,7 +62,7 @@ impl<'p> Machine<'p> {
         self.type_error(format!("{what} is not a function"))
     }
 
-    /// A few words for a value, for messages.
+    /// Returns a short description of a value for error messages.
     pub fn describe(&self, value: &Value<'p>) -> String {
         match value {
             Value::Undefined => "undefined".into(),
@@ -88,7 +87,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// What others get to see of a trap.
+    /// Converts a trap to an error with a code, a message and a script stack.
     pub fn script_error(&mut self, trap: Trap) -> ScriptError {
         let data = *trap.0;
         let stack = script_stack(self.code, &data.places);
@@ -120,7 +119,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// An error as its `toString` gives it, without running any of the script; in words what is no error.
+    /// Formats a thrown error like `toString`, without running script code. Any other value is described.
     fn thrown_message(&self, value: &Value<'p>) -> String {
         let own = |name: &str| -> Option<Text> {
             let key = Text::from(name);
@@ -150,7 +149,7 @@ impl<'p> Machine<'p> {
     }
 }
 
-/// The script stack of some places.
+/// Resolves call sites to function names and source positions.
 pub(super) fn script_stack(code: &Code, places: &Places) -> Vec<StackFrame> {
     let frames = places.iter().filter_map(|(index, instruction)| {
         let function = code.functions.get(index.0 as usize)?;

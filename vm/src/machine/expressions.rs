@@ -1,6 +1,4 @@
-//! What a regular expression shows of itself: its source and its flags.
-//!
-//! Before: `properties`, for a receiver that is an expression.
+//! The `source` and flag properties of regular expressions.
 
 use super::Machine;
 use crate::data::value::Value;
@@ -8,7 +6,7 @@ use crate::regex::{Flags, RegExpData};
 use crate::text::Text;
 
 impl<'p> Machine<'p> {
-    /// A property that the prototype holds for each regular expression, `undefined` where it has none.
+    /// Returns an accessor property of `RegExp.prototype`, or `undefined` for any other key.
     pub(crate) fn expression_part(&self, expression: &RegExpData, key: &Text) -> Value<'p> {
         let flag = match key.as_ascii().unwrap_or("") {
             "source" => return self.text(expression.shown().clone()),

@@ -1,8 +1,7 @@
-//! Open calls: entering a function, leaving it, and unwinding after a trap.
+//! Call frames: entering and leaving functions, and unwinding after a trap.
 //!
-//! Before: `calls`, which finds out what is called. After: `dispatch`, which runs the innermost call.
-//! Guarantees: calls of scripts nest in a vector, never on the node's stack; a limit unwinds all of
-//! them; a thrown value goes to the innermost `try` above the floor of the run that it belongs to.
+//! Frames are stored in a vector, not on the native stack. A fatal trap unwinds all of them. A thrown value goes to the
+//! innermost `try` that was entered since the last call from native code.
 
 use super::Machine;
 use super::stack::Stack;
@@ -14,66 +13,65 @@ use crate::error::{Trap, TrapKind};
 use crate::heap::emptied;
 use crate::limits::Limit;
 
-/// How many calls a script stack shows.
+/// The maximum number of frames in a script stack.
 const STACK_FRAMES_MAX: usize = 50;
 
-/// A call that waits for another.
+/// A suspended call.
 #[derive(Debug)]
 pub(super) struct Frame<'p> {
     pub(super) code: &'p Steps,
     pub(super) captured: Captured<'p>,
     pub(super) base: u32,
-    /// Where it goes on.
+    /// The step at which it resumes.
     pub(super) next: u32,
-    /// How many instructions lie before that.
+    /// The instruction offset of that step, for metering.
     pub(super) counted: u32,
 }
 
-/// The innermost call, and where it is.
+/// The current call and its position.
 #[derive(Debug)]
 pub(super) struct Position<'p> {
-    /// Empty outside of any call.
+    /// Empty outside any call.
     pub(super) code: &'p Steps,
-    /// Where its captured variables are.
     pub(super) captured: Captured<'p>,
-    /// Its first register. The place below holds the function itself, and gets the result.
+    /// The stack position of its first register. The position below holds the function and receives the result.
     pub(super) base: u32,
     /// The next step.
     pub(super) next: u32,
-    /// Which part of the last step an error is about, where it reads one property after another.
+    /// The index of the failing property, if the last step reads a chain of properties.
     pub(super) within: u32,
 }
 
-/// Where the captured variables of a call are.
+/// The location of a call's captured variables.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Captured<'p> {
     /// In a closure of the heap.
     Closure(ClosureId),
     /// In a frozen function.
     Frozen(&'p FunctionData),
-    /// There are none.
+    /// The function captures nothing.
     Nothing,
 }
 
-/// Room for open calls.
+/// The reusable allocations of the call stack.
 #[derive(Debug, Default)]
 pub(crate) struct Calls<'p> {
     pub(super) stack: Stack<'p>,
     pub(super) frames: Vec<Frame<'p>>,
 }
 
-/// An open `try`.
+/// An active `try` block.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Handler {
-    /// How many calls were open.
+    /// The number of frames when it was entered.
     depth: u32,
-    /// The place of the stack that the thrown value goes to.
+    /// The stack position that receives the thrown value.
     place: u32,
     target: u32,
 }
 
 impl<'p> Captured<'p> {
-    /// As `Value::by_words`.
+    /// See `Value::by_words`.
     #[inline(always)]
     fn by_words(self) -> Captured<'p> {
         match self {
@@ -84,7 +82,7 @@ impl<'p> Captured<'p> {
 }
 
 impl Calls<'static> {
-    /// The room of calls that have ended, with nothing in it.
+    /// Takes the allocations of a call stack and empties them.
     pub(super) fn emptied(stack: &mut Stack<'_>, frames: &mut Vec<Frame<'_>>) -> Calls<'static> {
         Calls {
             stack: std::mem::take(stack).emptied(),
@@ -106,7 +104,7 @@ impl Position<'_> {
         within: 0,
     };
 
-    /// How many instructions lie before the end of the last step.
+    /// Returns the instruction offset of the end of the last executed step.
     #[inline(always)]
     pub(super) fn counted(&self) -> u32 {
         let last = self.code.origins.get((self.next as usize).wrapping_sub(1));
@@ -115,7 +113,7 @@ impl Position<'_> {
 }
 
 impl<'p> Machine<'p> {
-    /// The innermost call, to wait for another where so many instructions lie before.
+    /// Returns the current call as a frame that is suspended at instruction offset `counted`.
     #[inline(always)]
     pub(super) fn waiting(&self, counted: u32) -> Frame<'p> {
         Frame {
@@ -127,7 +125,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// Makes a call the innermost one for all that is not done in place.
+    /// Makes a frame the current call. The slow path requires this.
     #[inline(always)]
     pub(super) fn settle(&mut self, call: &Frame<'p>) {
         self.frame.code = call.code;
@@ -138,7 +136,7 @@ impl<'p> Machine<'p> {
         self.set_frame_top();
     }
 
-    /// The trap of a step that turns the flow when too much was used.
+    /// Returns the trap for exceeding the instruction limit at a jump, call or return.
     #[cold]
     #[inline(never)]
     pub(super) fn too_far(&mut self) -> Trap {
@@ -151,15 +149,14 @@ impl<'p> Machine<'p> {
         self.out_of_instructions()
     }
 
-    /// The innermost call waits for another, behind so many of its instructions.
+    /// Suspends the current call at instruction offset `counted`.
     #[inline(never)]
     pub(super) fn wait(&mut self, counted: u32) {
         let waiting = self.waiting(counted);
         self.frames.push(waiting);
     }
 
-    /// Opens a call of the function at a place of the stack, with so many arguments behind it, for which
-    /// another one waits. The result is where it begins.
+    /// Suspends a frame and returns a new one for the function at stack position `at`, which its arguments follow.
     #[inline(always)]
     pub(super) fn open(
         &mut self,
@@ -173,7 +170,7 @@ impl<'p> Machine<'p> {
         Ok(call)
     }
 
-    /// The same, from a call that is behind so many of its instructions and that does not wait yet.
+    /// Like `open`, but does not push the caller, which is at instruction offset `counted`.
     #[inline(always)]
     pub(super) fn prepare(
         &mut self,
@@ -216,7 +213,7 @@ impl<'p> Machine<'p> {
         Trap::limit(codes::LIMIT_CALL_DEPTH, Limit::CallDepth, self.limits)
     }
 
-    /// The arguments behind the parameters, as an array.
+    /// Collects the arguments of a rest parameter into an array.
     #[inline(never)]
     fn rest_of(
         &mut self,
@@ -230,7 +227,7 @@ impl<'p> Machine<'p> {
         self.new_array(rest)
     }
 
-    /// Makes the stack higher than it has been, charged.
+    /// Grows the stack beyond its previous peak and charges the difference.
     #[inline(never)]
     fn raise_stack(&mut self, top: usize) -> Result<(), Trap> {
         self.stack.make_room(top);
@@ -239,11 +236,10 @@ impl<'p> Machine<'p> {
         self.charge(grown * 16)
     }
 
-    /// Closes the innermost call, which is behind so many of its instructions. The result is the one that
-    /// waited for it.
+    /// Ends the current call at instruction offset `ended`, and returns its caller.
     #[inline(always)]
     pub(super) fn close(&mut self, ended: u32) -> Frame<'p> {
-        let caller = self.frames.pop().expect("there is an open call");
+        let caller = self.frames.pop().expect("a call is in progress");
         self.meter.turn(ended, caller.counted);
         let depth = self.frames.len();
         while self
@@ -261,7 +257,7 @@ impl<'p> Machine<'p> {
         self.settle(&caller);
     }
 
-    /// Puts the top of the stack above all registers of the innermost call.
+    /// Moves the top of the stack above the registers of the current call.
     #[inline(always)]
     pub(super) fn set_frame_top(&mut self) {
         let registers = self.frame.code.registers as usize;
@@ -282,7 +278,8 @@ impl<'p> Machine<'p> {
         self.handlers.pop();
     }
 
-    /// Goes on after a trap: at the innermost `try` of the calls above `floor`, or else out of them.
+    /// Unwinds to the innermost `try` in the frames above `floor`. If there is none, pops those frames and returns the
+    /// trap.
     pub(super) fn unwind(
         &mut self,
         mut trap: Trap,
@@ -311,7 +308,7 @@ impl<'p> Machine<'p> {
         Err(trap)
     }
 
-    /// Goes on at a step that is not the next one, in the call of the last one.
+    /// Jumps to a step of the current call.
     pub(super) fn go_to(&mut self, step: u32) {
         let origins = &self.frame.code.origins;
         let counted = origins[step as usize].start;
@@ -320,7 +317,7 @@ impl<'p> Machine<'p> {
         self.frame.within = 0;
     }
 
-    /// Where each open call stands, innermost first: the function, and its instruction.
+    /// Returns the function and instruction of each active call, innermost first.
     pub fn places(&self) -> crate::error::Places {
         let innermost = (self.frame.code, self.frame.next, self.frame.within);
         let callers = self.frames.iter().rev();

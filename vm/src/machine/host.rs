@@ -1,9 +1,7 @@
-//! What the machine asks of whoever runs it.
+//! The interface between the function interpreter and its embedder: the build stage or a turn.
 //!
-//! Before: an instruction or built-in that needs something from outside: a name of the language, the
-//! time, chance, an address. After: the build stage, or the turn. Guarantees: the machine itself has
-//! no clock and no entropy; every use of a build-stage value that is not a call or a property goes
-//! through `misuse`, which makes the right diagnostic.
+//! The interpreter has no clock and no source of randomness; it gets both from the [`Host`]. A script can call a
+//! build-stage value or read its properties. Any other use goes to [`Host::misuse`], which creates the error.
 
 use crate::codes;
 use crate::data::value::{HostRef, Value};
@@ -12,36 +10,36 @@ use crate::error::Trap;
 use crate::machine::Machine;
 use crate::text::Text;
 
-/// What a script did with a build-stage value that only a command may take.
+/// An invalid use of a build-stage value, such as a command or a ref.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Misuse {
-    /// Called it.
+    /// A call.
     Call,
-    /// Read the property of that name.
+    /// A read of the named property.
     Property(Text),
-    /// Read an element by a computed key.
+    /// A read with a computed key.
     Element,
-    /// Wrote a property or element of it.
+    /// A write to a property or element.
     Write,
-    /// Deleted a property of it.
+    /// The deletion of a property.
     Delete,
-    /// Used it as an operand of that operator.
+    /// Use as an operand of this operator.
     Operator(&'static str),
-    /// Used it as a condition (`if`, `?:`, `&&`, `||`, `!`, `while`).
+    /// Use as a condition (`if`, `?:`, `&&`, `||`, `!`, `while`).
     Condition,
-    /// Put it into a template literal or made text of it.
+    /// Use in a template literal, or conversion to a string.
     Template,
-    /// Spread it, iterated it, or took it apart.
+    /// Spreading, iteration or destructuring.
     Spread,
-    /// Gave it to that built-in.
+    /// Use as an argument of this built-in.
     Argument(&'static str),
-    /// Kept it where only data may be: state, a message, a capture of the run stage.
+    /// Use in state, in a message, or as a capture of a run-stage function.
     Kept,
 }
 
-/// What the machine asks of whoever runs it. Where nothing is said, there are no commands and no names of the language.
+/// The services that the interpreter needs from its embedder. By default, all script API names and commands are errors.
 pub trait Host<'p> {
-    /// The value of a name of the language, for example `sequence`.
+    /// Returns the value of a script API name, such as `sequence`.
     fn ambient(&self, _: &mut Machine<'p>, name: &Text) -> Result<Value<'p>, Trap> {
         Err(Trap::fatal(
             codes::STAGE,
@@ -49,7 +47,7 @@ pub trait Host<'p> {
         ))
     }
 
-    /// The value of a free identifier `…Handle`.
+    /// Returns the value of an undeclared identifier that ends in `Handle`.
     fn shorthand(&self, _: &mut Machine<'p>, name: &Text) -> Result<Value<'p>, Trap> {
         Err(Trap::fatal(
             codes::STAGE,
@@ -62,7 +60,7 @@ pub trait Host<'p> {
         Err(Trap::fatal(codes::STAGE, "a command cannot be made here"))
     }
 
-    /// Calls the address of a name: what a reactive function is for some arguments.
+    /// Calls an address without a key, which applies a reactive function to arguments.
     fn call_address(
         &self,
         machine: &mut Machine<'p>,
@@ -80,7 +78,7 @@ pub trait Host<'p> {
         ))
     }
 
-    /// What is wrong with any other use of a build-stage value.
+    /// Returns the error for any other use of a build-stage value.
     fn misuse(&self, _: &mut Machine<'p>, _: HostRef, _: Misuse) -> Trap {
         Trap::fatal(
             codes::HOST_MISUSE,
@@ -88,29 +86,29 @@ pub trait Host<'p> {
         )
     }
 
-    /// What a build-stage value is when a function of the run stage captures it, or when it is part of a
-    /// constant: an address for workers, `self`, `outbox`, children and senders; `None` for all that
-    /// exists only while commands are made, which is then a misuse (`Misuse::Kept`).
+    /// Converts a build-stage value to data, for a capture or a constant. Workers, `self`, `outbox`, children and
+    /// senders become addresses. Returns `None` for values that exist only during the build stage, which results in
+    /// `Misuse::Kept`.
     fn keep(&self, _: HostRef) -> Option<Data> {
         None
     }
 
-    /// The address that a symbolic one stands for in the running instance; `None` leaves it.
+    /// Resolves a symbolic address for the running instance. `None` leaves it unresolved.
     fn resolve(&self, _: Symbolic) -> Option<Data> {
         None
     }
 
-    /// The time of the input in milliseconds since 1970, an error at the build stage.
+    /// Returns the time of the input in milliseconds since 1970. Fails at the build stage.
     fn now_ms(&self) -> Result<f64, Trap>;
 
-    /// The next 64 bits of chance, an error at the build stage.
+    /// Returns the next 64 random bits. Fails at the build stage.
     fn random_bits(&self) -> Result<u64, Trap>;
 
-    /// Takes a line of `console.log`.
+    /// Receives a line from `console.log`.
     fn print(&self, line: String);
 }
 
-/// A host that knows nothing: for pure functions such as `key`, and for tests.
+/// A host without time, randomness or script API, for tests and tools.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoHost;
 

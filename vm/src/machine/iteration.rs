@@ -1,7 +1,7 @@
-//! Iteration: `for…of`, `for…in`, spread, array patterns.
+//! Iteration for `for…of`, `for…in`, spread and array patterns.
 //!
-//! Before: `dispatch`, built-ins. Guarantees: arrays are iterated as they are at each step, texts by
-//! code points, maps and sets in the order of insertion; there are no user-made iterators.
+//! An array iterator sees modifications, strings iterate by code point, and maps and sets in insertion order. Scripts
+//! cannot define their own iterators.
 
 use super::Machine;
 use super::stack::Window;
@@ -14,8 +14,8 @@ use crate::heap::{Heap, IteratorKind, IteratorState, ObjectKind};
 use crate::machine::host::Misuse;
 use crate::text::Text;
 
-/// Puts the next item of an array that a slot's iterator goes over into a register, and tells whether
-/// there is one. Most loops are over the items of an array; of others it tells nothing.
+/// Fast path for array iterators. Stores the next item in a register and returns whether there was one. Returns `None`
+/// for any other iterator.
 #[inline]
 pub(super) fn next_item<'p>(
     window: &mut Window<'_, 'p>,
@@ -75,7 +75,7 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    /// Puts the next value of a slot's iterator into a place of the stack; false at its end.
+    /// Stores the next value of the iterator in `slot` at stack position `to`. Returns false at the end.
     pub(super) fn iterate_into(&mut self, to: usize, slot: u16) -> Result<bool, Trap> {
         match self.next_of_slot(slot)? {
             Some(value) => {
@@ -93,7 +93,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// An iterator over the values of an iterable.
+    /// Returns an iterator over the values of an iterable.
     pub fn iterate(&mut self, source: &Value<'p>) -> Result<Value<'p>, Trap> {
         let kind = match source {
             Value::Iterator(_) => return Ok(*source),
@@ -112,7 +112,7 @@ impl<'p> Machine<'p> {
         self.new_iterator(*source, kind)
     }
 
-    /// A new iterator.
+    /// Creates an iterator.
     pub fn new_iterator(
         &mut self,
         source: Value<'p>,
@@ -136,7 +136,7 @@ impl<'p> Machine<'p> {
         self.type_error(format!("{what} is not iterable{hint}"))
     }
 
-    /// An iterator over the keys of an object, for `for…in`.
+    /// Returns an iterator over the keys of an object, for `for…in`.
     fn iterate_keys(&mut self, source: &Value<'p>) -> Result<Value<'p>, Trap> {
         let keys: Vec<Value<'p>> = match source {
             source if source.is_nullish() => Vec::new(),
@@ -154,7 +154,7 @@ impl<'p> Machine<'p> {
         self.new_iterator(keys, IteratorKind::PropertyNames(object))
     }
 
-    /// The next value of an iterator, `None` at its end: from then on for ever.
+    /// Returns the next value of an iterator. Once it has returned `None`, it always does.
     pub fn iterator_next(&mut self, id: IteratorId) -> Result<Option<Value<'p>>, Trap> {
         let next = self.advance(id)?;
         if next.is_none() {
@@ -245,7 +245,7 @@ impl<'p> Machine<'p> {
         }))
     }
 
-    /// The next key of a `for…in` that the object still has.
+    /// Returns the next key of a `for…in` loop, skipping deleted keys.
     fn next_name(
         &mut self,
         id: IteratorId,
@@ -269,12 +269,12 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// All values of an iterable; each is counted and charged.
+    /// Collects all values of an iterable, charging for each.
     pub fn iterate_all(&mut self, source: &Value<'p>) -> Result<Vec<Value<'p>>, Trap> {
         if let Some(count) = self.array_length(source) {
             self.charge(count * 16)?;
             self.spend(count as u64 / 4)?;
-            // With room for one more, which most often follows: `[...list, item]`.
+            // Reserve one extra item for the common `[...list, item]`.
             let mut all = Vec::with_capacity(count + 1);
             match source {
                 Value::Array(id) => all.extend_from_slice(self.heap.array(*id)),
@@ -297,7 +297,7 @@ impl<'p> Machine<'p> {
         Ok(all)
     }
 
-    /// The code points of a text as texts.
+    /// Splits a string into code points.
     pub fn characters(&mut self, text: &Text) -> Result<Vec<Value<'p>>, Trap> {
         self.iterate_all(&self.text(text.clone()))
     }

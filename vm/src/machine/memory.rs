@@ -1,9 +1,7 @@
-//! The memory of a turn, which the next one uses again.
+//! The arena of a turn, from which [`Value`](crate::data::value::Value)s borrow so that they can be `Copy`.
 //!
-//! Before: what enters a turn, and what the machine makes in it. After: `Value`, which borrows from here
-//! and is copied freely. Guarantees: what is kept stays where it is until the memory is cleared; keeping
-//! takes no memory of its own for the first few; how much is kept is charged by the machine, not here.
-//! What is used again has nothing in it, and is bounded.
+//! A stored value keeps its address until the arena is cleared. The first few values need no allocation. The
+//! interpreter meters memory; the arena does not. Later turns reuse its allocations, up to a bounded size.
 
 use std::cell::{Cell, OnceCell};
 use std::fmt;
@@ -17,16 +15,16 @@ use crate::machine::Calls;
 use crate::regex::Scratch;
 use crate::text::Text;
 
-/// Places in the first shelf, which lies in the memory itself.
+/// The capacity of the first chunk, which is stored inline.
 const FIRST: usize = 8;
 
-/// Shelves with more places than this are not kept for the next turn.
+/// The largest chunk that is kept for the next turn.
 const KEPT_MAX: usize = 4_096;
 
-/// Shelves behind the first; each has twice the places of the one before.
+/// The number of further chunks. Their sizes double.
 const SHELVES: usize = 28;
 
-/// Frozen data and texts of one turn, and the room for what it makes.
+/// The frozen data and strings of one turn, and the interpreter's reusable buffers.
 #[derive(Default)]
 pub struct Memory {
     data: Shelves<Data>,
@@ -34,22 +32,21 @@ pub struct Memory {
     room: Cell<Option<Box<Room>>>,
 }
 
-/// Memory of turns that have ended, for turns to come. In boxes: it is some hundred bytes, which would move at
-/// each turn.
+/// A pool of arenas from finished turns. They are boxed to avoid moving several hundred bytes per turn.
 #[derive(Default)]
 pub(crate) struct Spare(Mutex<SmallVec<[Box<Memory>; SPARE_MAX]>>);
 
-/// More turns than this at once are few: their memory goes.
+/// The size of the pool. More concurrent turns are rare.
 const SPARE_MAX: usize = 8;
 
 impl Spare {
-    /// Memory in which nothing is kept.
+    /// Takes an empty arena.
     pub(crate) fn take(&self) -> Box<Memory> {
         let mut spare = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         spare.pop().unwrap_or_default()
     }
 
-    /// Gives memory back once its turn has ended.
+    /// Returns an arena to the pool.
     pub(crate) fn give_back(&self, mut memory: Box<Memory>) {
         memory.clear();
         let mut spare = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -71,7 +68,7 @@ impl fmt::Debug for Spare {
     }
 }
 
-/// Room that a machine works in, empty.
+/// The empty, reusable buffers of an interpreter.
 #[derive(Debug, Default)]
 pub(crate) struct Room {
     pub(crate) heap: Heap<'static>,
@@ -80,39 +77,39 @@ pub(crate) struct Room {
 }
 
 impl Memory {
-    /// Keeps data.
+    /// Stores a value until the arena is cleared.
     #[inline]
     pub fn keep(&self, data: Data) -> &Data {
         self.data.keep(data)
     }
 
-    /// Keeps a text.
+    /// Stores a string until the arena is cleared.
     #[inline]
     pub fn keep_text(&self, text: Text) -> &Text {
         self.texts.keep(text)
     }
 
-    /// Forgets what is kept, and keeps the room for the next turn.
+    /// Drops all stored values, and keeps the allocations for the next turn.
     pub fn clear(&mut self) {
         self.data.clear();
         self.texts.clear();
     }
 
-    /// The room that was given back last.
+    /// Takes the buffers that the previous interpreter left.
     pub(crate) fn take_room(&self) -> Option<Box<Room>> {
         self.room.take()
     }
 
-    /// Gives room back.
+    /// Stores buffers for the next interpreter.
     pub(crate) fn give_back(&self, room: Box<Room>) {
         self.room.set(Some(room));
     }
 }
 
-/// A shelf, which never grows.
+/// A fixed-size chunk.
 type Shelf<T> = Box<[OnceCell<T>]>;
 
-/// Things of one kind that stay where they are.
+/// An append-only collection whose elements never move.
 #[derive(Debug)]
 struct Shelves<T> {
     count: Cell<usize>,
@@ -141,7 +138,7 @@ impl<T> Shelves<T> {
         }
     }
 
-    /// Shelf n begins at place `FIRST << n`.
+    /// Stores a value in a heap chunk. Chunk n starts at index `FIRST << n`.
     fn keep_behind(&self, at: usize, thing: T) -> &T {
         let shelf = (at / FIRST).ilog2();
         let start = FIRST << shelf;
@@ -161,7 +158,7 @@ impl<T> Shelves<T> {
         }
     }
 
-    /// Shelves of more than some thousand things go.
+    /// Clears the heap chunks, and frees those larger than `KEPT_MAX`.
     fn clear_behind(&mut self, count: usize) {
         let Some(others) = self.others.get_mut() else {
             return;
@@ -180,12 +177,12 @@ impl<T> Shelves<T> {
     }
 }
 
-/// Puts a thing into its place, which is empty: places are used once until all are cleared.
+/// Stores a value in an empty cell.
 #[inline(always)]
 fn put<T>(place: &OnceCell<T>, thing: T) -> &T {
     let is_put = place.set(thing).is_ok();
-    debug_assert!(is_put, "a place is used once");
-    place.get().expect("the place was just filled")
+    debug_assert!(is_put, "each cell is used once");
+    place.get().expect("the cell was just filled")
 }
 
 fn drop_thing<T>(place: &mut OnceCell<T>) {

@@ -1,15 +1,13 @@
-//! Counting instructions, so that a step costs nothing and a jump one addition.
+//! Instruction metering that costs nothing per step and one addition per jump.
 //!
-//! Before: `run`, `frames`. Guarantees: what was used is known exactly at any step, from where the
-//! innermost call is. The limit is looked at where the flow jumps, calls or ends: between two such
-//! points there are never more instructions than a function has.
+//! The exact count can be derived at any step from the position of the current call. The limit is checked at jumps,
+//! calls and returns, so it can be exceeded by at most the length of one function.
 
 use crate::bytecode::steps::Target;
 use crate::limits::Limits;
 
-/// What was used, but for the innermost call: that is taken to have run straight from its first
-/// instruction to where it is. So the sum does not change while it does; a jump changes it by what it
-/// passes over, forward (less was used) or back (more was).
+/// The instruction count, excluding the offset of the current call. Straight-line code therefore needs no update. A
+/// jump adjusts the count by the instructions that it skips: down for a forward jump, up for a backward one.
 #[derive(Debug)]
 pub(super) struct Meter {
     besides: i64,
@@ -24,12 +22,12 @@ impl Meter {
         }
     }
 
-    /// What was used, where the innermost call is behind so many of its instructions.
+    /// Returns the instructions used, given the instruction offset of the current call.
     pub(super) fn used(&self, counted: u32) -> u64 {
         u64::try_from(self.besides.saturating_add(i64::from(counted))).unwrap_or(0)
     }
 
-    /// Counts work besides instructions; false where there is too much.
+    /// Charges extra work. Returns false if the limit is exceeded.
     #[inline]
     pub(super) fn add(&mut self, instructions: u64) -> bool {
         let instructions = i64::try_from(instructions).unwrap_or(i64::MAX);
@@ -37,33 +35,32 @@ impl Meter {
         self.is_within()
     }
 
-    /// Whether there is not too much.
+    /// Returns whether the count is within the limit.
     #[inline]
     pub(super) fn is_within(&self) -> bool {
         self.besides <= self.limit
     }
 
-    /// The same, with what the innermost call has run so far.
+    /// Like `is_within`, but includes the instruction offset of the current call.
     #[inline]
     pub(super) fn is_within_with(&self, counted: u32) -> bool {
-        // The limit is not negative, so that this stays in range.
+        // The limit is not negative, so this cannot overflow.
         self.besides <= self.limit - i64::from(counted)
     }
 
-    /// Goes on at a target; false where that is too much.
+    /// Accounts for a jump. Returns false if the limit is exceeded.
     #[inline]
     pub(super) fn jump(&mut self, target: Target) -> bool {
         self.besides += i64::from(target.skipped);
         self.is_within()
     }
 
-    /// Takes a jump back.
+    /// Reverts `jump`.
     pub(super) fn undo(&mut self, target: Target) {
         self.besides -= i64::from(target.skipped);
     }
 
-    /// Another call is the innermost one: it is behind so many of its instructions, the one before
-    /// behind so many of its own.
+    /// Accounts for a switch from a call at offset `before` to one at offset `counted`.
     #[inline]
     pub(super) fn turn(&mut self, before: u32, counted: u32) {
         self.besides += i64::from(before) - i64::from(counted);

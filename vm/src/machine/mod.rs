@@ -1,8 +1,8 @@
-//! The expression machine: runs one function of a code to its end.
+//! The function interpreter, which runs a script function to completion.
 //!
-//! Before: the build stage (the module, factories) and the control level (predicates, updaters, …).
-//! After: `freeze`, which turns results into data. Guarantees: total and metered; script calls do
-//! not use the node's stack; after a trap the machine can be used again, its heap as it was left.
+//! The build stage uses it for a script's top level, and a turn for predicates, updaters and other functions. All work
+//! is metered, so every call terminates. Script calls do not use the native stack. After a trap the interpreter remains
+//! usable, with its heap unchanged.
 
 mod arithmetic;
 mod calls;
@@ -43,62 +43,62 @@ pub(crate) use calls::Callback;
 pub use conversion::{Preferred, is_truthy};
 pub(crate) use frames::Calls;
 
-/// What a run has used so far.
+/// The resources that an interpreter has used.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Used {
-    /// Instructions, and work of built-ins counted as instructions.
+    /// Instructions, including the work of built-ins.
     pub instructions: u64,
     /// Bytes allocated.
     pub allocated_bytes: u64,
-    /// Steps of regular expressions.
+    /// Regular expression steps.
     pub regex_steps: u64,
 }
 
-/// The expression machine over one code.
+/// The function interpreter.
 pub struct Machine<'p> {
-    /// The code that runs.
+    /// The code to run.
     pub code: &'p Code,
-    /// What its functions may call besides each other.
+    /// The built-ins.
     natives: &'static Natives,
-    /// Whoever runs it.
+    /// The embedder.
     pub host: &'p dyn Host<'p>,
-    /// Limits of this run.
+    /// The resource limits.
     pub limits: &'p Limits,
-    /// What values refer to.
+    /// The arena that values borrow from.
     memory: &'p Memory,
-    /// Where its room goes back to.
+    /// The emptied box in which the buffers return to `memory`.
     room: Option<Box<Room>>,
-    /// Everything mutable.
+    /// The mutable values.
     pub heap: Heap<'p>,
     meter: meter::Meter,
     allocated_bytes: u64,
     regex_steps: u64,
-    /// Slots and operands of all open calls.
+    /// The registers and operands of all active calls.
     stack: stack::Stack<'p>,
-    /// The highest that the stack has been.
+    /// The greatest stack height so far, which has been charged.
     stack_peak: usize,
-    /// What the calls around the innermost one go on with, from outside of any call on.
+    /// The suspended calls, outermost first.
     frames: Vec<frames::Frame<'p>>,
-    /// Where the innermost call is.
+    /// The current call.
     frame: frames::Position<'p>,
-    /// Open `try` blocks of all open calls.
+    /// The active `try` blocks of all calls.
     handlers: Vec<frames::Handler>,
-    /// Built-ins that are running, one inside another.
+    /// The depth of nested calls that use the native stack.
     native_depth: u32,
-    /// The place that a refusal is about, where no function runs: set while captures are frozen.
+    /// The span that errors point at while captures are frozen, when no function is running.
     pub focus: Option<crate::source::Span>,
-    /// `lastIndex` of frozen regular expressions, within one call.
+    /// The `lastIndex` of frozen regular expressions during one call.
     places: patterns::Places<'p>,
-    /// What searches work in.
+    /// Working memory for regular expression searches.
     scratch: crate::regex::Scratch,
-    /// Captured variables of the functions that have been frozen.
+    /// The captured variables of frozen functions.
     pub(crate) kept: crate::machine::freeze::KeptCells<'p>,
-    /// What was thrown, from there until it is caught or told.
+    /// The value in flight between a `throw` and its handler.
     thrown: Value<'p>,
 }
 
 impl<'p> Machine<'p> {
-    /// A machine with an empty heap and nothing used. `Machine::new` gives it all built-ins.
+    /// Creates an interpreter with the given built-ins. `Machine::new` passes all of them.
     #[inline]
     pub(crate) fn with(
         natives: &'static Natives,
@@ -141,7 +141,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// What was used so far.
+    /// Returns the resources used so far.
     pub fn used(&self) -> Used {
         Used {
             instructions: self.meter.used(self.frame.counted()),
@@ -150,7 +150,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// Counts work; a trap when there is too much of it.
+    /// Charges instructions. Traps if the limit is exceeded.
     #[inline]
     pub fn spend(&mut self, instructions: u64) -> Result<(), Trap> {
         match self.meter.add(instructions) {
@@ -168,7 +168,7 @@ impl<'p> Machine<'p> {
         )
     }
 
-    /// Counts memory before it is allocated; a trap when there is too much of it.
+    /// Charges memory before it is allocated. Traps if the limit is exceeded.
     #[inline]
     pub fn charge(&mut self, bytes: usize) -> Result<(), Trap> {
         self.allocated_bytes = self.allocated_bytes.saturating_add(bytes as u64);
@@ -182,7 +182,7 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    /// Counts looking at so many units of a text; short ones are part of their instruction.
+    /// Charges instructions for scanning a string. Short strings cost nothing extra.
     #[inline]
     pub fn spend_on_units(&mut self, units: usize) -> Result<(), Trap> {
         if units < 64 {
@@ -191,13 +191,13 @@ impl<'p> Machine<'p> {
         self.spend(units as u64 / 32)
     }
 
-    /// A new array of the heap.
+    /// Allocates an array and charges for it.
     pub fn new_array(&mut self, items: Vec<Value<'p>>) -> Result<Value<'p>, Trap> {
         self.charge(32 + items.len() * 16)?;
         Ok(Value::Array(self.heap.add_array(items)))
     }
 
-    /// A new plain object of the heap.
+    /// Allocates a plain object and charges for it.
     pub fn new_object(&mut self, properties: PropertyTable<Value<'p>>) -> Result<Value<'p>, Trap> {
         self.charge(64 + properties.len() * 40)?;
         Ok(Value::Object(
@@ -205,25 +205,25 @@ impl<'p> Machine<'p> {
         ))
     }
 
-    /// A new text, charged.
+    /// Allocates a string and charges for it.
     pub fn new_text(&mut self, text: impl Into<Text>) -> Result<Value<'p>, Trap> {
         let text = text.into();
         self.charge(32 + text.byte_size())?;
         Ok(self.text(text))
     }
 
-    /// Keeps a text that is charged elsewhere, for as long as the machine runs.
+    /// Stores a string for the lifetime of the interpreter, without charging for it.
     pub(crate) fn keep_text(&self, text: Text) -> &'p Text {
         self.memory.keep_text(text)
     }
 
-    /// A text that is charged elsewhere, or is none of the script's making.
+    /// Returns a string value without charging for it. Use this if it is charged elsewhere or not made by the script.
     #[inline]
     pub fn text(&self, text: impl Into<Text>) -> Value<'p> {
         Value::Text(self.memory.keep_text(text.into()))
     }
 
-    /// Data that enters the run.
+    /// Converts data to a value.
     #[inline]
     pub fn value(&self, data: Data) -> Value<'p> {
         match data {
@@ -236,7 +236,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// A trap that throws a value.
+    /// Returns a trap that throws a value.
     pub fn throw(&mut self, value: Value<'p>) -> Trap {
         self.thrown = value;
         Trap::thrown()

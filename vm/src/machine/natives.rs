@@ -1,7 +1,6 @@
-//! The table of built-in functions.
+//! The table of built-in functions, which `builtins` fills.
 //!
-//! Before: `builtins`, which fills it. After: the machine, which calls what is in it, and the compiler, which looks for
-//! names. Guarantees: names are stable and stand in programs; indices are those of this binary.
+//! Programs refer to built-ins by name, so names never change. Indices are valid only within one binary.
 
 use std::collections::BTreeMap;
 
@@ -11,21 +10,21 @@ use crate::data::value::{NativeIndex, Value};
 use crate::error::Trap;
 use crate::text::Text;
 
-/// A built-in: receives the receiver (`undefined` where there is none) and the arguments.
+/// The implementation of a built-in. It takes the receiver (`undefined` if there is none) and the arguments.
 pub type NativeFunction =
     for<'p> fn(&mut Machine<'p>, &Value<'p>, &[Value<'p>]) -> Result<Value<'p>, Trap>;
 
-/// One entry of the table.
+/// A built-in function.
 #[derive(Debug)]
 pub struct Native {
     /// Stable name.
     pub name: &'static str,
     /// Its `length`.
     pub length: u8,
-    /// What it does.
+    /// The implementation.
     pub run: NativeFunction,
-    /// Whether it may be given build-stage values (commands, refs, …), as array methods may: it
-    /// moves them without looking inside. Where not, the machine refuses them before the call.
+    /// Whether it accepts build-stage values such as commands and refs. Array methods do, because they move values
+    /// without inspecting them. Otherwise the interpreter rejects them before the call.
     pub takes_host: bool,
 }
 
@@ -38,7 +37,7 @@ pub struct Constant {
     pub value: f64,
 }
 
-/// One family of built-ins: a file of this folder.
+/// A group of built-ins, defined by one module of `builtins`.
 #[derive(Debug)]
 pub struct Family {
     /// Functions.
@@ -54,12 +53,12 @@ pub struct Natives {
     /// Indices of `natives`, sorted by name.
     by_name: Vec<u16>,
     constants: Vec<&'static Constant>,
-    /// From the name of a method to that of each prototype.
+    /// For each method name, its implementation in each prototype.
     methods: BTreeMap<&'static str, Methods>,
 }
 
 impl Natives {
-    /// The table of some families.
+    /// Builds the table.
     pub(crate) fn of(families: impl Iterator<Item = &'static Family> + Clone) -> Natives {
         let natives: Vec<&'static Native> =
             families.clone().flat_map(|family| family.natives).collect();
@@ -83,7 +82,7 @@ impl Natives {
         Some(NativeIndex(u64::from(self.by_name[found])))
     }
 
-    /// The built-in at an index that `find` gave.
+    /// Returns the built-in at an index from `find`.
     #[inline]
     pub fn get(&self, index: NativeIndex) -> &'static Native {
         self.natives[index.0 as usize]
@@ -97,7 +96,7 @@ impl Natives {
             .map(|constant| constant.value)
     }
 
-    /// All names that are functions or constants, for guesses.
+    /// Iterates over the names of all functions and constants, for spelling suggestions.
     pub fn names(&self) -> impl Iterator<Item = &'static str> {
         let constants = self.constants.iter().map(|constant| constant.name);
         self.natives
@@ -106,7 +105,7 @@ impl Natives {
             .chain(constants)
     }
 
-    /// The method of a name of each prototype.
+    /// Returns the implementations of a method in each prototype.
     pub(crate) fn methods(&self, name: &Text) -> Methods {
         let Some(name) = name.as_ascii() else {
             return Methods::default();

@@ -1,7 +1,6 @@
-//! Literals of objects and arrays, spread and rest.
+//! Object and array literals, spread and rest.
 //!
-//! Before: `dispatch`. Guarantees: what is spread is copied one level deep, own properties only, in
-//! JavaScript's order; every copy is charged.
+//! Spreading makes a shallow copy of own properties in JavaScript's order. Every copy is charged.
 
 use super::Machine;
 use crate::bytecode::Instruction;
@@ -98,7 +97,7 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    /// Copies the own properties of a value into an object, but those whose keys are excluded.
+    /// Copies the own properties of a value into an object, except those in `excluded`.
     pub fn copy_properties(
         &mut self,
         source: &Value<'p>,
@@ -116,8 +115,8 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    /// Copies all properties of a plain object into a new one; of a large frozen one only the changes
-    /// that follow will be copied. False where it has to be done one by one.
+    /// Fast path for spreading a plain object into an empty one. A large frozen object is shared instead of copied.
+    /// Returns false if the fast path does not apply.
     fn copy_at_once(&mut self, source: &Value<'p>, target: &Value<'p>) -> Result<bool, Trap> {
         let Value::Object(target) = target else {
             return Ok(false);
@@ -145,7 +144,7 @@ impl<'p> Machine<'p> {
         Ok(true)
     }
 
-    /// Makes all properties of an object its own, before a walk over them.
+    /// Copies the shared base of an object into it, so that its properties can be enumerated.
     pub fn settle_properties(&mut self, id: ObjectId) -> Result<(), Trap> {
         let shared = self.heap.object(id).base.as_ref();
         let count = shared.map_or(0, |base| base.properties().len());
@@ -157,7 +156,7 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    /// The own enumerable properties of a value, in JavaScript's order.
+    /// Returns the own enumerable properties of a value, in JavaScript's order.
     pub fn own_entries(&mut self, source: &Value<'p>) -> Result<Vec<(Text, Value<'p>)>, Trap> {
         let frozen = |(key, value): (&Text, &'p Data)| (key.clone(), Value::of(value));
         if let Value::Object(id) = source {
@@ -196,7 +195,7 @@ impl<'p> Machine<'p> {
             Value::Host(host) => return Err(self.host.misuse(self, *host, Misuse::Spread)),
             _ => Vec::new(),
         };
-        // An error's message is its own, but not enumerable.
+        // An error's `message` and `cause` are own properties, but not enumerable.
         let is_error =
             self.prototype_of(source) == Some(crate::bytecode::prototypes::Prototype::Error);
         self.spend(entries.len() as u64)?;
@@ -206,7 +205,7 @@ impl<'p> Machine<'p> {
             .collect())
     }
 
-    /// What a match holds besides its items.
+    /// Returns the named properties of a match array.
     fn named_entries(&self, array: &Value<'p>) -> Vec<(Text, Value<'p>)> {
         match array {
             Value::Array(id) => self.heap.named(*id).map_or_else(Vec::new, |named| {

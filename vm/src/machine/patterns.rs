@@ -1,8 +1,7 @@
-//! Regular expressions in a running machine: metered searches, and `lastIndex` of frozen ones.
+//! Metered regular expression searches, and the `lastIndex` of frozen regular expressions.
 //!
-//! Before: `builtins/regexp`, property access. Guarantees: steps and bytes of a search are those of
-//! the turn; a frozen regular expression (captured, or in state) begins each call of the run stage
-//! with `lastIndex` 0, and keeps it by content, so that it does not matter which parts are shared.
+//! A frozen regular expression (captured, or in state) has `lastIndex` 0 at the start of each run-stage call. The index
+//! is stored by pattern and flags, so it does not depend on which values share memory.
 
 use std::collections::BTreeMap;
 
@@ -15,21 +14,21 @@ use crate::limits::Limit;
 use crate::regex::{Budget, Captures, Exhausted, Flags, From, RegExpData, search};
 use crate::text::Text;
 
-/// `lastIndex` of frozen regular expressions, by pattern and flags, where it is not 0.
+/// The nonzero `lastIndex` values of frozen regular expressions, by pattern and flags.
 pub(super) type Places<'p> = BTreeMap<(Text, Flags), Value<'p>>;
 
-/// Instructions that a search counts at least, for what it takes to begin one.
+/// The fixed cost of a search, in instructions.
 const SEARCH_INSTRUCTIONS: u64 = 4;
 
 impl<'p> Machine<'p> {
-    /// A new call of the run stage begins: frozen regular expressions start over.
+    /// Resets the `lastIndex` of all frozen regular expressions. Call this before each run-stage call.
     pub fn forget_places(&mut self) {
         if !self.places.is_empty() {
             self.places.clear();
         }
     }
 
-    /// `lastIndex` of a frozen regular expression.
+    /// Returns the `lastIndex` of a frozen regular expression.
     pub(crate) fn frozen_place(&self, expression: &RegExpData) -> Value<'p> {
         if self.places.is_empty() {
             return Value::number(0.0);
@@ -54,7 +53,7 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    /// The first match at or behind a place, or at the place alone.
+    /// Returns the first match at or after a position, or only at that position if the search is anchored.
     pub(crate) fn search(
         &mut self,
         expression: &RegExpData,

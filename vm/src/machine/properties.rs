@@ -1,8 +1,7 @@
-//! Properties: reading, writing, deleting, and the built-in methods behind them.
+//! Reads, writes and deletes properties, and looks up built-in methods.
 //!
-//! Before: `dispatch`, built-ins. Guarantees: own properties first, then the methods of the built-in
-//! prototype; writing to frozen data is a `TypeError` with the copying form as hint; reading from
-//! `undefined` or `null` is a `TypeError` that names the property.
+//! Own properties take precedence over the built-in prototype. Writing to a frozen value throws a `TypeError` that
+//! shows how to make a modified copy.
 
 use super::Machine;
 use super::comparison::{is_constant, same};
@@ -17,7 +16,7 @@ use crate::heap::{Heap, ObjectKind};
 use crate::machine::host::Misuse;
 use crate::text::Text;
 
-/// An own property; nothing where it is not there, or is no ordinary one.
+/// Fast path for an own property. Returns `None` if it is absent or needs the slow path.
 #[inline(always)]
 pub(super) fn own_property<'p>(
     object: Value<'p>,
@@ -35,7 +34,7 @@ pub(super) fn own_property<'p>(
     }
 }
 
-/// Reads an own property, or a built-in method, into a register; false where neither is there.
+/// Reads an own property or a built-in method into a register. Returns false if the slow path is needed.
 #[inline]
 pub(super) fn get_property<'p>(
     window: &mut Window<'_, 'p>,
@@ -55,7 +54,7 @@ pub(super) fn get_property<'p>(
     }
 }
 
-/// A method of a value that has no properties of its own by the names of methods.
+/// Looks up a built-in method, if the value cannot have an own property that shadows it.
 #[inline(never)]
 fn built_in_method<'p>(
     receiver: Value<'p>,
@@ -77,7 +76,7 @@ fn built_in_method<'p>(
     code.links.methods[key as usize].get(prototype)
 }
 
-/// The prototype whose methods an object of the heap has.
+/// Returns the prototype of a heap object.
 fn prototype_of_kind(kind: &ObjectKind<'_>) -> Prototype {
     match kind {
         ObjectKind::Plain => Prototype::Object,
@@ -89,7 +88,7 @@ fn prototype_of_kind(kind: &ObjectKind<'_>) -> Prototype {
     }
 }
 
-/// The length of what has one of its own.
+/// Returns the length of an array or string.
 #[inline]
 fn length_of<'p>(value: Value<'p>, heap: &Heap<'p>) -> Option<Value<'p>> {
     let length = match value {
@@ -101,8 +100,7 @@ fn length_of<'p>(value: Value<'p>, heap: &Heap<'p>) -> Option<Value<'p>> {
     Some(Value::number(length as i64 as f64))
 }
 
-/// Reads a property of a property of … into a register; false where one is not there, or is no
-/// ordinary one.
+/// Reads a chain of own properties into a register. Returns false if the slow path is needed.
 #[inline]
 pub(super) fn get_path<'p>(
     window: &mut Window<'_, 'p>,
@@ -121,7 +119,7 @@ pub(super) fn get_path<'p>(
     window.set(to, part)
 }
 
-/// Whether an own property is a constant of the code, where that is known without more.
+/// Fast path for comparing an own property of a frozen object with a constant.
 #[inline]
 pub(super) fn property_is_constant(
     object: Value<'_>,
@@ -136,7 +134,7 @@ pub(super) fn property_is_constant(
     is_constant(Value::of(value), code, constant)
 }
 
-/// Reads an item of an array into a register; false where there is none.
+/// Reads an array item into a register. Returns false if the slow path is needed.
 #[inline]
 pub(super) fn get_element<'p>(
     window: &mut Window<'_, 'p>,
@@ -219,7 +217,7 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    /// The prototype whose methods a value has; `None` for `undefined`, `null` and host values.
+    /// Returns the prototype of a value, or `None` for `undefined`, `null` and host values.
     pub fn prototype_of(&self, value: &Value<'p>) -> Option<Prototype> {
         Some(match value {
             Value::Undefined | Value::Null => return None,
@@ -244,7 +242,7 @@ impl<'p> Machine<'p> {
         })
     }
 
-    /// Reads a property in full.
+    /// Slow path for reading a property.
     pub(super) fn property_step(&mut self, to: usize, object: usize, key: u32) -> Result<(), Trap> {
         let object = self.stack[object];
         let value = self.property_by_key(&object, key)?;
@@ -252,13 +250,12 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    /// A method of a value that has no properties of its own by the names of methods.
     #[inline(always)]
     pub(super) fn built_in_method(&self, receiver: &Value<'p>, key: u32) -> Option<NativeIndex> {
         built_in_method(*receiver, &self.heap, self.code, key)
     }
 
-    /// A property of a property of …, in full.
+    /// Slow path for reading a chain of properties.
     pub(super) fn path_step(&mut self, to: usize, object: usize, path: u32) -> Result<(), Trap> {
         let keys = &self.frame.code.paths[path as usize];
         let mut value = self.stack[object];
@@ -271,7 +268,7 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    /// Whether a property is a constant of the code.
+    /// Slow path for comparing a property with a constant.
     pub(super) fn property_equals(
         &mut self,
         object: usize,
@@ -293,7 +290,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// Reads an element in full.
+    /// Slow path for reading an element.
     pub(super) fn element_step(
         &mut self,
         to: usize,
@@ -372,7 +369,7 @@ impl<'p> Machine<'p> {
         Ok(self.inherited(object, key))
     }
 
-    /// The function that makes values of a kind, as a script names it; `undefined` where there is none.
+    /// Returns the `constructor` property of a value, or `undefined` if there is no such built-in.
     fn constructor_of(&self, object: &Value<'p>, prototype: Prototype) -> Value<'p> {
         let error = match object {
             Value::Frozen(Data::Error(error)) => Some(error.kind),
@@ -390,7 +387,7 @@ impl<'p> Machine<'p> {
         native.map_or(Value::Undefined, Value::Native)
     }
 
-    /// An own property, built-in ones such as `length` included.
+    /// Returns an own property, including built-in ones such as `length`.
     pub fn own_property(&self, object: &Value<'p>, key: &Text) -> Option<Value<'p>> {
         let ascii = key.as_ascii().unwrap_or("");
         match object {
@@ -424,7 +421,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// What a match holds besides its items.
+    /// Returns a named property of a match array.
     fn named_part(&self, array: &Value<'p>, key: &Text) -> Option<Value<'p>> {
         match array {
             Value::Array(id) => self.heap.named(*id)?.get(key).cloned(),
@@ -457,7 +454,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// What built-in prototypes hold besides methods.
+    /// Returns an inherited property that is not a method, such as `size`.
     fn inherited(&self, object: &Value<'p>, key: &Text) -> Value<'p> {
         let kind = match object {
             Value::Frozen(Data::Error(error)) => Some(error.kind),
@@ -517,7 +514,7 @@ impl<'p> Machine<'p> {
         self.property(object, &key)
     }
 
-    /// An item of an array of either kind.
+    /// Returns an item of a mutable or frozen array.
     #[inline]
     pub fn array_item(&self, array: &Value<'p>, at: usize) -> Option<Value<'p>> {
         match array {
@@ -527,7 +524,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// How many items an array of either kind has.
+    /// Returns the length of a mutable or frozen array.
     pub fn array_length(&self, array: &Value<'p>) -> Option<usize> {
         match array {
             Value::Array(id) => Some(self.heap.array(*id).len()),
@@ -639,7 +636,7 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    /// Makes an array at least this long.
+    /// Pads an array with `undefined` to at least this length.
     pub fn grow_array(
         &mut self,
         id: crate::data::value::ArrayId,
@@ -655,7 +652,7 @@ impl<'p> Machine<'p> {
 
     fn delete_property(&mut self, object: &Value<'p>, key: &Text) -> Result<(), Trap> {
         match object {
-            // What is not there can be deleted anywhere.
+            // Deleting an absent property succeeds, even on a frozen value.
             Value::Object(_) | Value::Array(_) | Value::Frozen(_)
                 if !object.is_nullish() && self.own_property(object, key).is_none() =>
             {
@@ -706,7 +703,7 @@ impl<'p> Machine<'p> {
             );
         }
         if let Value::Native(native) = object {
-            // Such as `'MAX_VALUE' in Number`.
+            // For example, `'MAX_VALUE' in Number`.
             let name = format!("{}.{key}", self.natives.get(*native).name);
             if self.natives.find(&name).is_some() || self.natives.constant(&name).is_some() {
                 return Ok(true);

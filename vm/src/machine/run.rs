@@ -1,9 +1,8 @@
-//! The loop of the machine: fetch one step, do it.
+//! The interpreter loop and its fast path.
 //!
-//! Before: `calls`, which runs a function to its end. After: `dispatch`, which does in full what is
-//! not done here. Here is done in place what is frequent, as long as the operands are what they mostly
-//! are: numbers, texts, properties that are there; and calls of scripts and their ends. Guarantees: what is
-//! done in place neither fails nor calls; a step whose operands are others is left to `dispatch` untouched.
+//! The fast path handles frequent steps with their usual operands: numbers, strings and existing properties. It never
+//! fails or makes calls. If it cannot handle a step, it changes nothing and leaves the step to the slow path in
+//! `dispatch`. The loop itself handles script calls and returns.
 
 use std::slice::Iter;
 
@@ -24,7 +23,7 @@ use crate::error::Trap;
 use crate::heap::Heap;
 use crate::text::number::to_int32;
 
-/// Where the innermost call is, and what its steps reach.
+/// The state that the fast path works on.
 struct Here<'m, 'p> {
     code: &'p Code,
     way: Way<'m, 'p>,
@@ -33,7 +32,7 @@ struct Here<'m, 'p> {
     heap: &'m mut Heap<'p>,
 }
 
-/// The steps that follow, and what was used on the way.
+/// The remaining steps of a call, and the instruction meter.
 struct Way<'m, 'p> {
     steps: &'p Steps,
     rest: Iter<'p, Step>,
@@ -41,8 +40,8 @@ struct Way<'m, 'p> {
 }
 
 impl<'p> Machine<'p> {
-    /// Runs a call that is prepared, and those that it makes, until as many are open as at `floor`. The
-    /// innermost one waits for it behind so many of its instructions. The result is its own.
+    /// Runs a prepared call until the number of frames is back at `floor`, and returns its result. The caller is at
+    /// instruction offset `counted`.
     #[inline(always)]
     pub(super) fn run(
         &mut self,
@@ -60,10 +59,11 @@ impl<'p> Machine<'p> {
         result
     }
 
-    /// Runs from a call on until as many calls are open as at `floor`. By itself, so that it has the processor's
-    /// registers to itself. The innermost call is known to the machine only where it is settled. Where one waits
-    /// for the first, which is behind so many of its instructions, that is opened only when something has to
-    /// know: mostly nothing has.
+    /// Runs from `call` until the number of frames is back at `floor`.
+    ///
+    /// This is a separate function so that its state stays in CPU registers. `self.frame` is updated only for the slow
+    /// path. If `waiting` is set, the caller's frame has not been pushed yet; most short calls finish without needing
+    /// it.
     #[inline(never)]
     fn run_calls(
         &mut self,
@@ -126,7 +126,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// Opens the first call, where it is not open yet.
+    /// Pushes the caller's frame if that was deferred.
     #[inline(always)]
     fn open_first(&mut self, waiting: &mut Option<u32>) {
         if let Some(counted) = waiting.take() {
@@ -134,7 +134,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// Runs the innermost call up to a step that cannot be done in place: that one.
+    /// Runs the fast path, and returns the first step that it cannot handle.
     #[inline(always)]
     fn run_in_place(&mut self, call: &mut Frame<'p>) -> &'p Step {
         let steps = call.code;
@@ -155,8 +155,7 @@ impl<'p> Machine<'p> {
         step
     }
 
-    /// Calls what stands at a place of the stack, with so many arguments behind it, from a call that is behind
-    /// so many of its instructions. The result is the call that goes on.
+    /// Calls the function at stack position `at` from instruction offset `counted`. Returns the frame to run next.
     #[inline(always)]
     fn call_from(
         &mut self,
@@ -178,7 +177,7 @@ impl<'p> Machine<'p> {
         Ok(call)
     }
 
-    /// What a step gives that ends the call; nothing where that takes more than a look.
+    /// Fast path for the result of a return step.
     #[inline(always)]
     fn result_of(&self, step: &Step, base: usize) -> Option<Value<'p>> {
         let value = |register: Register| self.stack[base + usize::from(register)].by_words();
@@ -196,7 +195,7 @@ impl<'p> Machine<'p> {
         Some(Value::number(result))
     }
 
-    /// The same, in full.
+    /// Slow path for the result of a return step.
     #[inline(never)]
     fn other_result_of(&mut self, step: &Step, base: usize) -> Result<Value<'p>, Trap> {
         let r = |register: Register| base + usize::from(register);
@@ -210,14 +209,14 @@ impl<'p> Machine<'p> {
             Step::ReturnMultiply { left, right, .. } => (Instruction::Multiply, left, right),
             _ => return Ok(Value::Undefined),
         };
-        // The register is not read any more.
+        // The function is returning, so the register can be overwritten.
         self.binary(operator, r(left), r(left), r(right))?;
         Ok(self.stack[r(left)])
     }
 }
 
 impl<'p> Here<'_, 'p> {
-    /// Does steps until one cannot be done in place: that one.
+    /// Executes steps, and returns the first one that needs the slow path.
     #[inline(always)]
     fn run(&mut self) -> &'p Step {
         loop {
@@ -228,8 +227,8 @@ impl<'p> Here<'_, 'p> {
         }
     }
 
-    /// Does a step in place; false where it is to be done in full. One `match` over all steps: nested
-    /// ones would be a jump each.
+    /// Executes a step, or returns false if it needs the slow path. A single `match` compiles to a single indirect
+    /// jump.
     #[inline(always)]
     #[rustfmt::skip]
     fn do_in_place(&mut self, step: &'p Step) -> bool {
@@ -287,7 +286,7 @@ impl<'p> Here<'_, 'p> {
             GetCell { to, slot, .. } => get_cell(w, heap, to, slot),
             GetChecked { to, slot, .. } => w.set_declared(to, w[slot]),
             CallNumber { at, native } => call_number(way, w, code, at, native),
-            // These turn the flow, or take what is not at hand here.
+            // These steps make calls, return, or need the whole interpreter.
             Call { .. } | CallMethod { .. } | CallWithReceiver { .. } | CallNative { .. } => false,
             Return { .. } => false,
             ReturnAdd { .. } | ReturnSubtract { .. } | ReturnMultiply { .. } | ReturnProperty { .. } => false,
@@ -296,7 +295,7 @@ impl<'p> Here<'_, 'p> {
     }
 }
 
-/// Calls a function of one number, where there is one.
+/// Fast path for a built-in such as `Math.floor` that maps one number to another.
 #[inline(always)]
 fn call_number(
     way: &mut Way<'_, '_>,
@@ -314,13 +313,13 @@ fn call_number(
 }
 
 impl<'p> Way<'_, 'p> {
-    /// The next step.
+    /// Fetches the next step.
     #[inline(always)]
     fn step(&mut self) -> &'p Step {
-        self.rest.next().expect("the last step ends the call")
+        self.rest.next().expect("every function ends with a return")
     }
 
-    /// Goes on at a target where a condition holds; false where that would be too much for the turn.
+    /// Jumps if the condition holds. Returns false if the jump would exceed the instruction limit.
     #[inline(always)]
     fn go(&mut self, target: Target, condition: bool) -> bool {
         if condition {
@@ -333,7 +332,7 @@ impl<'p> Way<'_, 'p> {
         true
     }
 
-    /// The same where the condition may not be known, which is then false too.
+    /// Like `go`, but also returns false if the condition is unknown.
     #[inline(always)]
     fn go_if(&mut self, condition: Option<bool>, wanted: bool, target: Target) -> bool {
         match condition {

@@ -1,12 +1,10 @@
-//! The stack of values: registers of all open calls, and operands of the instructions that are left to
-//! a stack.
+//! The value stack, which holds the registers of all active calls and the operands of stack instructions.
 //!
-//! Before: `frames`, which makes room for a call. Guarantees: places below the top, and those of the
-//! registers of the innermost call, can be written at once. Places above the top keep what they had
-//! until they are written again.
+//! Positions below the top and the registers of the current call are always allocated. Positions above the top keep
+//! stale values until they are overwritten.
 //!
-//! Numbers are read part by part, never as a whole: a load of sixteen bytes that were just stored as a
-//! tag and a double waits for both stores to leave the processor's store buffer.
+//! Values are copied field by field. A 16-byte load of a tag and a double that were just stored separately would stall
+//! until both stores leave the processor's store buffer.
 
 use std::ops::{Index, IndexMut};
 
@@ -14,24 +12,21 @@ use crate::bytecode::steps::{Comparison, Register};
 use crate::data::value::Value;
 use crate::heap::emptied;
 
-/// The stack of values.
 #[derive(Debug, Default)]
 pub(super) struct Stack<'p> {
     values: Vec<Value<'p>>,
     top: usize,
 }
 
-/// The registers of the innermost call, and what lies behind them. So many that a register that is named
-/// is one of them, without a look at each use.
+/// A fixed-size view of the stack from the current call's first register, which avoids bounds checks.
 pub(super) struct Window<'s, 'p>(&'s mut [Value<'p>; WINDOW]);
 
-/// Registers of a window. A function with more is done step by step in full.
+/// The number of registers in a window. A function with more always uses the slow path.
 pub(super) const WINDOW: usize = 64;
 
-const MISSING: &str = "the verifier has counted the operands";
+const MISSING: &str = "the verifier has checked the operand count";
 
 impl<'p> Stack<'p> {
-    /// How many values there are.
     #[inline(always)]
     pub(super) fn len(&self) -> usize {
         self.top
@@ -53,7 +48,7 @@ impl<'p> Stack<'p> {
         *self.values[..self.top].last().expect(MISSING)
     }
 
-    /// Sets the top. What is below it has been written before, or will be before it is read.
+    /// Sets the top. The caller must write each new position before reading it.
     #[inline(always)]
     pub(super) fn set_top(&mut self, top: usize) {
         if top > self.values.len() {
@@ -62,14 +57,14 @@ impl<'p> Stack<'p> {
         self.top = top;
     }
 
-    /// Sees to it that there is a window at any place below one.
+    /// Ensures that a window can start at any position up to `top`.
     pub(super) fn make_room(&mut self, top: usize) {
         if top + WINDOW > self.values.len() {
             self.grow(top + WINDOW);
         }
     }
 
-    /// Sets the top where there is room up to it.
+    /// Sets the top to a position that is known to be allocated.
     #[inline(always)]
     pub(super) fn set_known_top(&mut self, top: usize) {
         self.top = top;
@@ -81,7 +76,7 @@ impl<'p> Stack<'p> {
         self.values.resize(length, Value::Undefined);
     }
 
-    /// The same memory with nothing in it.
+    /// Empties the stack and keeps its allocation.
     pub(super) fn emptied(self) -> Stack<'static> {
         Stack {
             values: emptied(self.values),
@@ -93,7 +88,7 @@ impl<'p> Stack<'p> {
         self.values.capacity() == 0
     }
 
-    /// Makes values `undefined`.
+    /// Sets a range of values to `undefined`.
     #[inline(always)]
     pub(super) fn clear(&mut self, from: usize, to: usize) {
         for value in &mut self.values[from.min(to)..to] {
@@ -101,7 +96,6 @@ impl<'p> Stack<'p> {
         }
     }
 
-    /// Pushes a copy.
     #[inline(always)]
     pub(super) fn push_copy(&mut self, value: &Value<'p>) {
         let at = self.top;
@@ -109,32 +103,31 @@ impl<'p> Stack<'p> {
         self.values[at] = value.by_words();
     }
 
-    /// Writes a value that something else has made.
+    /// Stores a value that a call has just returned.
     #[inline(always)]
     pub(super) fn set_made(&mut self, at: usize, value: &Value<'p>) {
         self.values[at] = value.by_words();
     }
 
-    /// The registers from a place on.
+    /// Returns the window that starts at `base`.
     #[inline(always)]
     pub(super) fn window(&mut self, base: usize) -> Window<'_, 'p> {
         let window = self.values[base..].first_chunk_mut();
-        Window(window.expect("each call makes room for a window"))
+        Window(window.expect("each call reserves a window"))
     }
 
-    /// So many values from a place on.
     #[inline(always)]
     pub(super) fn values(&self, from: usize, count: usize) -> &[Value<'p>] {
         &self.values[from..from + count]
     }
 
-    /// The values from a place on, into a vector.
+    /// Pops all values from position `from` into a vector.
     pub(super) fn split_off(&mut self, from: usize) -> Vec<Value<'p>> {
         let end = std::mem::replace(&mut self.top, from);
         self.values[from..end].to_vec()
     }
 
-    /// Takes one value out; those above it move down.
+    /// Removes a value and shifts those above it down.
     pub(super) fn remove(&mut self, at: usize) -> Value<'p> {
         let value = self.values[at];
         self.values[at..self.top].rotate_left(1);
@@ -152,20 +145,20 @@ impl<'p> Stack<'p> {
 }
 
 impl<'p> Window<'_, 'p> {
-    /// The number in a register, where there is one.
+    /// Returns the value of a register if it is a number.
     #[inline(always)]
     pub(super) fn number(&self, at: Register) -> Option<f64> {
         self[at].as_number()
     }
 
-    /// Writes a value. This and what follows tell whether it is done, which it is.
+    /// Writes a register. Like the methods below, it returns whether the fast path succeeded.
     #[inline(always)]
     pub(super) fn set(&mut self, to: Register, value: Value<'p>) -> bool {
         self.0[usize::from(to) % WINDOW] = value;
         true
     }
 
-    /// Writes the value of a variable; false where it is not declared yet.
+    /// Writes the value of a variable. Returns false if the variable is uninitialised.
     #[inline(always)]
     pub(super) fn set_declared(&mut self, to: Register, value: Value<'p>) -> bool {
         !matches!(value, Value::Uninitialised) && self.set(to, value)
@@ -187,7 +180,7 @@ impl<'p> Window<'_, 'p> {
         self.set(to, self[from].by_words())
     }
 
-    /// Writes what becomes of two numbers; false where they are none.
+    /// Applies a binary operator. Returns false if an operand is not a number.
     #[inline(always)]
     pub(super) fn calculate(
         &mut self,
@@ -202,7 +195,7 @@ impl<'p> Window<'_, 'p> {
         }
     }
 
-    /// Writes what becomes of a number; false where it is none.
+    /// Applies a unary operator. Returns false if the operand is not a number.
     #[inline(always)]
     pub(super) fn change(
         &mut self,
@@ -216,13 +209,13 @@ impl<'p> Window<'_, 'p> {
         }
     }
 
-    /// What is true of two numbers, where they are some.
+    /// Tests two registers. Returns `None` if one is not a number.
     #[inline(always)]
     fn test(&self, left: Register, right: Register, holds: fn(f64, f64) -> bool) -> Option<bool> {
         Some(holds(self.number(left)?, self.number(right)?))
     }
 
-    /// What is true of a number, where it is one, and a small one.
+    /// Tests a register against an integer constant. Returns `None` if it is not a number.
     #[inline(always)]
     fn test_one(&self, left: Register, right: i32, holds: fn(f64, f64) -> bool) -> Option<bool> {
         Some(holds(self.number(left)?, f64::from(right)))
@@ -268,7 +261,7 @@ impl<'p> Window<'_, 'p> {
         self.test_one(left, right, |a, b| a == b)
     }
 
-    /// Writes how two numbers compare; false where they are none.
+    /// Stores the result of a comparison. Returns false if an operand is not a number.
     #[inline(always)]
     pub(super) fn compare(
         &mut self,
@@ -283,7 +276,7 @@ impl<'p> Window<'_, 'p> {
         }
     }
 
-    /// The same with a small number on the right.
+    /// Like `compare`, with an integer constant on the right.
     #[inline(always)]
     pub(super) fn compare_number(
         &mut self,
@@ -298,7 +291,7 @@ impl<'p> Window<'_, 'p> {
         }
     }
 
-    /// Writes whether something is as wanted; false where it is not known.
+    /// Stores whether `known` equals `wanted`. Returns false if `known` is `None`.
     #[inline(always)]
     pub(super) fn set_known(&mut self, to: Register, known: Option<bool>, wanted: bool) -> bool {
         match known {

@@ -1,8 +1,7 @@
-//! Instructions of variables: slots, cells, captures, closures.
+//! Instructions for variables: slots, cells, captures and closures.
 //!
-//! Before: `dispatch`. Guarantees: reading a variable before its declaration ran is a
-//! `ReferenceError`; a symbolic address is replaced by the one of the running instance when a
-//! captured value is read.
+//! Reading a variable before its declaration has run throws a `ReferenceError`. Reading a captured value resolves its
+//! symbolic addresses for the running instance.
 
 use super::Machine;
 use super::frames::Captured;
@@ -16,8 +15,7 @@ use crate::error::Trap;
 use crate::heap::{Closure, Heap};
 
 impl<'p> Captured<'p> {
-    /// Reads a captured variable into a register; false where it is not declared yet, or is to be
-    /// looked through for symbolic addresses.
+    /// Reads a captured variable into a register. Returns false if it is uninitialised or contains symbolic addresses.
     #[inline(always)]
     pub(super) fn get(
         self,
@@ -57,8 +55,7 @@ impl<'p> Captured<'p> {
     }
 }
 
-/// Reads a slot that holds a cell, or a value of its own, into a register; false where it is not declared
-/// yet.
+/// Reads a slot, which holds a cell or a value, into a register. Returns false if it is uninitialised.
 #[inline(always)]
 pub(super) fn get_cell<'p>(
     window: &mut Window<'_, 'p>,
@@ -121,8 +118,7 @@ impl<'p> Machine<'p> {
         self.make_cell(slot, value)
     }
 
-    /// Reads a slot that holds a cell, or a value that may not be declared yet, into a place of the
-    /// stack.
+    /// Reads a slot, which holds a cell or a value, into stack position `to`.
     #[inline]
     pub(super) fn get_cell(&mut self, to: usize, slot: u16, name: u32) -> Result<(), Trap> {
         let value = match self.slot(slot) {
@@ -155,7 +151,7 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    /// Reads a captured variable into a place of the stack, in full.
+    /// Slow path for reading a captured variable.
     pub(super) fn get_capture(&mut self, to: usize, capture: u16, name: u32) -> Result<(), Trap> {
         let value = match self.raw_capture(usize::from(capture)) {
             Value::Cell(cell) => *self.heap.cell(cell),
@@ -170,7 +166,7 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    /// The value of data that comes from the program: symbolic addresses are replaced.
+    /// Converts a constant of the program to a value, resolving its symbolic addresses.
     pub fn resolved(&mut self, data: &'p Data) -> Result<Value<'p>, Trap> {
         if !data.shape().has_symbolic {
             return Ok(Value::of(data));
@@ -226,7 +222,7 @@ impl<'p> Machine<'p> {
         })))
     }
 
-    /// What a capture holds, the cell itself where it is one of the heap.
+    /// Returns a capture without dereferencing a heap cell.
     fn raw_capture(&self, at: usize) -> Value<'p> {
         match self.frame.captured {
             Captured::Closure(id) => self

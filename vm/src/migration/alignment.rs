@@ -1,12 +1,11 @@
-//! Which commands of two programs stand for each other.
+//! Aligns the commands of two programs in source order, maximising their total similarity.
 //!
-//! Before it: how alike each two are. After it: pairs in the order of both texts.
-//! Guarantees: a pair is given only if every best alignment has it, so that of two that look alike neither is chosen.
+//! A pair is returned only if every optimal alignment contains it, so an ambiguous command stays unpaired.
 
-/// Rows and columns that are compared; larger programs have no pairs beyond.
+/// The maximum size of the score table. Larger programs get no pairs.
 const CELLS_MAX: usize = 16 << 20;
 
-/// Best sums of what comes before a place, or behind it.
+/// The best scores of all prefixes or suffixes.
 struct Sums {
     width: usize,
     sums: Vec<u32>,
@@ -30,7 +29,7 @@ impl Sums {
     }
 }
 
-/// For each row, the column that it certainly stands for. `likeness` is 0 for what cannot pair.
+/// Returns for each row the column that it is certainly paired with. `likeness` returns 0 for an impossible pair.
 pub(super) fn align(
     rows: usize,
     columns: usize,

@@ -1,8 +1,6 @@
-//! The commands of a worker as they are compared: what each is given, what stands inside it, and what stands beside it.
+//! Describes the commands of a worker in a form that can be compared across programs.
 //!
-//! Before it: control code. After it: `places`.
-//! Guarantees: texts say nothing of numbers, blanks, comments and lines, so that they are equal in two programs that say
-//! the same. Leaves to others: what stands for what.
+//! The descriptions do not depend on indices, whitespace, comments or line numbers.
 
 mod texts;
 
@@ -13,46 +11,46 @@ use crate::program::{Program, WorkerDefinition};
 use crate::turn::control::HTTP_FIELDS;
 use texts::Texts;
 
-/// One command.
+/// A command of a worker.
 #[derive(Debug)]
 pub(super) struct Command {
-    /// Its instruction.
+    /// The index of its instruction.
     pub(super) at: u32,
     pub(super) kind: Kind,
-    /// What it is given.
+    /// Its arguments in canonical form.
     pub(super) own: String,
-    /// What stands inside its first block; 0 where nothing does.
+    /// A hash of the commands in its first block, or 0 if there are none.
     pub(super) inside: u64,
-    /// Its name by `as`; of a state without one, that of its handle.
+    /// Its `as` name. An unnamed state uses the name of its handle.
     pub(super) name: Option<String>,
-    /// What it is given, without the target and the `key`.
+    /// Its arguments without the target and the `key` option.
     pub(super) body: String,
-    /// Of a message: its option `key`.
+    /// For a message: the `key` option.
     pub(super) key: Option<String>,
-    /// Of a message: the target, and the parts of the body from which the idempotency key is derived.
+    /// For a message: the target, and the parts of the body from which the idempotency key is derived.
     pub(super) request: String,
     /// Whether its message is the same in every run.
     pub(super) is_constant: bool,
     /// Whether its target is only known at run time.
     has_computed_target: bool,
-    /// To whom it says something, or which state it changes.
+    /// The target of its message, or the state that it modifies.
     pub(super) target: Option<String>,
-    /// Whether it may say something to a service, which knows a step by its place.
+    /// Whether it may send a request to a service, whose idempotency key depends on the command's position.
     pub(super) asks: bool,
-    /// The blocks that it opens, with what they are for.
+    /// The blocks that it opens, with their roles.
     pub(super) opens: Vec<(Role, BlockIndex)>,
 }
 
-/// What a block is for, to the command that opens it.
+/// The role of a block in the command that opens it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Role {
-    /// What comes next, or belongs to it.
+    /// The body or continuation.
     Main,
-    /// What is done otherwise.
+    /// The `otherwise` block.
     Otherwise,
-    /// What is done when its time is over.
+    /// The timeout handler.
     Late,
-    /// One of the commands that run side by side.
+    /// A concurrent branch.
     Branch(usize),
 }
 
@@ -83,7 +81,7 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    /// Whether a worker can stand at it for long.
+    /// Returns whether a run can wait at it between turns.
     pub(super) const fn waits(self) -> bool {
         matches!(
             self,
@@ -91,7 +89,7 @@ impl Kind {
         )
     }
 
-    /// Whether it is a step of its worker's work, which is done once: it says something, changes a state or waits.
+    /// Returns whether it must run exactly once: it sends, modifies state or waits.
     pub(super) const fn is_step(self) -> bool {
         let acts = matches!(
             self,
@@ -102,7 +100,7 @@ impl Kind {
 }
 
 impl Command {
-    /// The name of its target, without a key. None if it has no target, or a computed one.
+    /// Returns the name of its target without a key, or `None` if it has no target or a computed one.
     pub(super) fn receiver(&self) -> Option<&str> {
         let target = self
             .target
@@ -111,22 +109,22 @@ impl Command {
         target.split('/').next()
     }
 
-    /// What it does, as its author knows it.
+    /// Describes it for a migration report.
     pub(super) fn described(&self) -> String {
         let target = self.target.as_deref().unwrap_or_default();
         match self.kind {
-            Kind::Update if target.is_empty() => "a change of a message".to_owned(),
-            Kind::Update => format!("a change of {target}"),
+            Kind::Update if target.is_empty() => "a message update".to_owned(),
+            Kind::Update => format!("an update of {target}"),
             Kind::Send | Kind::Call | Kind::Reply => format!("the message to {target}"),
-            Kind::Spawn | Kind::Run => format!("the start of {target}"),
-            Kind::Kill => format!("the end of {target}"),
+            Kind::Spawn | Kind::Run => format!("the spawn of {target}"),
+            Kind::Kill => format!("the kill or cancellation of {target}"),
             Kind::Await => format!("the wait for `{}`", self.own.trim_end_matches('|')),
             _ => "a wait".to_owned(),
         }
     }
 }
 
-/// All commands of a worker, in the order of the text.
+/// Returns the commands of a worker in source order.
 pub(super) fn commands(program: &Program, worker: &WorkerDefinition) -> Vec<Command> {
     let texts = Texts { program, worker };
     let instructions = worker.code.instructions.iter().enumerate();
@@ -139,7 +137,7 @@ pub(super) fn commands(program: &Program, worker: &WorkerDefinition) -> Vec<Comm
     commands
 }
 
-/// The effects of the other workers of a program that either could have, each with the name of its worker.
+/// The effects of a program's other workers that could be moved between workers, each with its worker's name.
 pub(super) type Others = Vec<(String, Command)>;
 
 pub(super) fn others(program: &Program, worker: &WorkerDefinition) -> Others {
@@ -160,7 +158,7 @@ pub(super) fn others(program: &Program, worker: &WorkerDefinition) -> Others {
     effects.collect()
 }
 
-/// The commands inside the first block of a command.
+/// Returns the range of the commands in a command's first block.
 pub(super) fn inside_of(
     worker: &WorkerDefinition,
     commands: &[Command],
@@ -172,7 +170,7 @@ pub(super) fn inside_of(
     block.map_or(0..0, |block| index(block.start)..index(block.end))
 }
 
-/// A hash of what the commands in the first block of a command are given.
+/// Hashes the kinds and arguments of the commands in a command's first block.
 fn inside(worker: &WorkerDefinition, commands: &[Command], at: usize) -> u64 {
     let first = commands[at].opens.first();
     let Some(block) = first.and_then(|(_, block)| worker.code.blocks.get(block.0 as usize)) else {
@@ -244,7 +242,7 @@ impl Command {
         let code = &texts.worker.code;
         let operand = |index: OperandIndex| code.operands.get(index.0 as usize);
         let parts = code.message_parts(message);
-        // The prefix keeps it apart from the names of states.
+        // The prefix avoids collisions with state names.
         self.name = parts.name.map(|name| format!("step {name}"));
         self.key = parts.key.map(|key| texts.operand(self.at, key));
         self.body = texts.operand(self.at, parts.body);
@@ -269,7 +267,7 @@ fn spawned(texts: Texts<'_>, instruction: &Instruction) -> Option<String> {
     Some(definition.name.clone())
 }
 
-/// The state that an updater changes.
+/// Describes the state that an instruction modifies.
 fn changed(texts: Texts<'_>, instruction: &Instruction) -> Option<String> {
     let Instruction::StateUpdate { handle, .. } = instruction else {
         return None;
@@ -278,7 +276,7 @@ fn changed(texts: Texts<'_>, instruction: &Instruction) -> Option<String> {
     Some(state_named(texts.program, texts.worker, block))
 }
 
-/// The state of a block, as its author knows it.
+/// Describes the state of a block for a migration report.
 pub(super) fn state_named(
     program: &Program,
     worker: &WorkerDefinition,
@@ -316,7 +314,7 @@ fn name(
 
 type Parts = (Kind, Vec<OperandIndex>, Vec<(Role, BlockIndex)>);
 
-/// What a command is given and opens. None for instructions that only lead from one command to the next.
+/// Returns the kind, operands and blocks of a command, or `None` for an instruction that only controls flow.
 fn parts(texts: Texts<'_>, instruction: &Instruction) -> Option<Parts> {
     let main = |block: &BlockIndex| vec![(Role::Main, *block)];
     Some(match instruction {
@@ -388,7 +386,7 @@ fn parts(texts: Texts<'_>, instruction: &Instruction) -> Option<Parts> {
     })
 }
 
-/// The blocks of items that run at a time: of all, of one, of what they gave.
+/// Returns the blocks of a concurrent `forEach`: the whole loop, one item, and the continuation.
 fn items_blocks(texts: Texts<'_>, block: BlockIndex) -> Option<Vec<(Role, BlockIndex)>> {
     let code = &texts.worker.code;
     let definition = code.blocks.get(block.0 as usize)?;
@@ -403,7 +401,7 @@ fn items_blocks(texts: Texts<'_>, block: BlockIndex) -> Option<Vec<(Role, BlockI
     Some(blocks.into_iter().chain(results).collect())
 }
 
-/// A command that opens nothing.
+/// Like `parts`, for a command without blocks.
 fn simple(instruction: &Instruction) -> Option<Parts> {
     let (kind, operands) = match instruction {
         Instruction::Delay { milliseconds } => (Kind::Delay, vec![*milliseconds]),

@@ -1,22 +1,22 @@
-//! How alike two commands of two programs are.
+//! Scores the similarity of an old and a new command, for `alignment`.
 //!
-//! Before it: `commands`. After it: `alignment`. Guarantees: a command never stands for a changed one where the other
-//! program still has it as it was, so that what was exchanged is not taken for what was changed.
+//! Two different commands never pair if either still occurs unchanged in the other program. This prevents a reordering
+//! from being mistaken for an edit.
 
 use std::collections::BTreeMap;
 
 use super::commands::{Command, Kind};
 
-/// Texts that are equal between two commands that have the same name.
+/// The score for two states that have the same name.
 const NAMED: u32 = 16;
 
-/// What makes a command the same one: its kind, what it is given, and what stands inside it.
+/// The identity of a command: its kind, its arguments and the hash of its contents.
 type Identity<'a> = (Kind, &'a str, u64);
 
-/// How often something is there, in the old program and in the new one.
+/// The number of occurrences in the old program and in the new one.
 type Counts<T> = BTreeMap<T, (usize, usize)>;
 
-/// The commands of two programs, with how often each identity is there, and what each is given.
+/// The commands of two programs, with counts of their identities and of their arguments.
 pub(super) struct Likeness<'a> {
     before: &'a [Command],
     after: &'a [Command],
@@ -55,7 +55,8 @@ impl<'a> Likeness<'a> {
         }
     }
 
-    /// How many of four texts are equal; 0 where one command cannot stand for the other.
+    /// Returns the score of a pair, or 0 if it is impossible. Equal arguments, contents, predecessors and successors
+    /// count one each.
     pub(super) fn of(&self, row: usize, column: usize) -> u32 {
         let (old, new) = (&self.before[row], &self.after[column]);
         if old.kind != new.kind || !self.can_pair(old, new) {
@@ -84,15 +85,15 @@ impl<'a> Likeness<'a> {
         if fits { alike.max(1) } else { 0 }
     }
 
-    /// Whether they are the only commands of their programs that are given this.
+    /// Returns whether both have the same arguments, and no other command of their kind has them.
     fn is_unique(&self, old: &Command, new: &Command) -> bool {
         old.own == new.own && self.given.get(&(old.kind, old.own.as_str())) == Some(&(1, 1))
     }
 
     fn can_pair(&self, old: &Command, new: &Command) -> bool {
         if old.kind == Kind::State {
-            // Under another name it is the same one only if it is the only one with a new name, and all else is as it was:
-            // else one was removed, and one added.
+            // A state counts as renamed only if it is the only one whose name changed and it is otherwise identical. In
+            // any other case, one state was removed and another added.
             let is_renamed = old.own == new.own
                 && old.inside == new.inside
                 && only_renamed(self.before, self.after) == Some(old.at)
@@ -102,12 +103,12 @@ impl<'a> Likeness<'a> {
         if identity(old) != identity(new) {
             return !self.is_exchanged(old, new) && !self.is_given_elsewhere(old, new);
         }
-        // One like it was added or removed: whoever waits at one of them may wait at another now.
+        // If an identical wait was added or removed, it is unclear which of them a run is at.
         let (before, after) = self.counts.get(&identity(old)).copied().unwrap_or_default();
         !old.kind.waits() || before == after
     }
 
-    /// Whether one of two different commands still is in the other program as it was.
+    /// Returns whether either of two different commands also occurs unchanged in the other program.
     fn is_exchanged(&self, old: &Command, new: &Command) -> bool {
         let count = |command: &Command| self.counts.get(&identity(command)).copied();
         let (_, after) = count(old).unwrap_or_default();
@@ -115,7 +116,8 @@ impl<'a> Likeness<'a> {
         after > 0 || before > 0
     }
 
-    /// Whether what two commands are given has only changed places between commands: none of it is gone, or none is new.
+    /// Returns whether the arguments only moved between commands: the old ones still occur as often, or the new ones
+    /// already did.
     fn is_given_elsewhere(&self, old: &Command, new: &Command) -> bool {
         let of = |command: &Command| {
             let counts = self.given.get(&(command.kind, command.own.as_str()));
@@ -125,7 +127,7 @@ impl<'a> Likeness<'a> {
         old.own != new.own && (is_left >= was || were_there >= is)
     }
 
-    /// Whether neighbours are the same, or one says something else to the same target.
+    /// Returns whether two neighbours match: they are identical, or send a different message to the same target.
     fn beside(&self, old: Option<&Command>, new: Option<&Command>) -> bool {
         match (old, new) {
             (None, None) => true,
@@ -138,7 +140,7 @@ impl<'a> Likeness<'a> {
     }
 }
 
-/// Whether a wait has a condition more, or less: `m.paid` and `m.paid && m.cents > 0`.
+/// Returns whether one wait's predicate extends the other's, as with `m.paid` and `m.paid && m.cents > 0`.
 fn is_refined(old: &Command, new: &Command) -> bool {
     let [old, new] = [old, new].map(|command| match command.kind {
         Kind::Await => command.own.trim_end_matches('|'),
@@ -153,7 +155,7 @@ fn is_refined(old: &Command, new: &Command) -> bool {
     more.is_some_and(|more| more.starts_with("&&") || more.starts_with("||"))
 }
 
-/// The place of the only state whose name the other program does not have.
+/// Returns the instruction of the only state whose name does not occur in the other program.
 fn only_renamed(commands: &[Command], others: &[Command]) -> Option<u32> {
     let is_there = |command: &Command| others.iter().any(|other| other.name == command.name);
     let mut renamed = commands

@@ -1,12 +1,11 @@
-//! New code for running workers: where a worker of one program goes on in another.
+//! Migrates a waiting run from one program to another.
 //!
-//! Before it: two programs, and a worker that waits. After it: the same worker in the other program.
-//! A worker between two turns holds no code, only numbers of instructions and blocks, and values. `commands` describes
-//! both programs, `alignment` finds what stands for what, `places` proposes where each wait continues, `proof`
-//! accepts or rejects that, and `moving` follows that for one worker.
-//! Guarantees: a worker moves whole or not at all; nothing that it did is done again, and nothing that it had before it
-//! is left out, unless that is accepted. Plans are stored, so that a later version of this code changes none.
-//! Leaves to others: which workers move, and when.
+//! Between turns, a run consists only of instruction indices, block indices and values. `commands` describes both
+//! programs, `alignment` pairs their commands, `planner` proposes where each wait continues, `proof` accepts or rejects
+//! the proposal, and `apply` applies the resulting [`Plan`] to one run.
+//!
+//! A run migrates completely or not at all. No completed step is repeated and no pending step is skipped, unless the
+//! user accepts that risk. Plans are stored in the log, so changes to the planner do not affect existing plans.
 
 mod alignment;
 mod commands;
@@ -30,42 +29,42 @@ pub use moving::{Moved, migrate};
 pub use placed::Placed;
 pub use stays::Stays;
 
-/// What the author has said to be right although it looks like a mistake.
+/// The risks that the user has accepted with `--accept`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Accepted {
-    /// Something is sent or asked a second time, or never, because it was moved across the place of a wait.
+    /// A step may run twice or be skipped, because it moved across a wait.
     pub order: bool,
     /// A state is dropped.
     pub lost: bool,
-    /// A state keeps its value although the new program begins it with other properties.
+    /// A state keeps its value although its initial value has different properties in the new program.
     pub shape: bool,
-    /// The new program is an earlier one, whose `migrate` was written for values that were there before it.
+    /// The migration is a rollback, so the target's `migrate` functions were written only for older state versions.
     pub back: bool,
     /// A retry may send a request again under a new idempotency key.
     pub keys: bool,
-    /// A step that was performed gets an undo, which does not apply to runs that have passed the step.
+    /// A completed step gains an undo, which does not apply to runs that are already past the step.
     pub undo: bool,
 }
 
-/// Where the instances of one worker go on in a new program.
+/// A mapping from each wait of a worker to its position in a new program.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Plan {
     from: ProgramHash,
     to: ProgramHash,
     worker: String,
-    /// For each instruction at which a branch can wait, ascending.
+    /// The destination of each instruction at which a branch can wait, sorted.
     places: Vec<(u32, Place)>,
-    /// For each block of an undo, ascending.
+    /// The destination of each undo block, sorted.
     undos: Vec<(BlockIndex, Place)>,
-    /// Under which numbers services know the steps of the new program. It is written behind everything else.
+    /// The step ids of the new program's requests. Encoded after the other fields.
     #[serde(skip)]
     steps: steps::Steps,
-    /// It is written behind `steps`.
+    /// Encoded after `steps`.
     #[serde(skip)]
     guards: Vec<Guard>,
 }
 
-/// A rule for the runs that wait at an instruction, which depends on their past.
+/// A condition on the runs that wait at an instruction. It depends on their history, so it is checked for each run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Guard {
     instruction: u32,
@@ -74,39 +73,39 @@ struct Guard {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 enum Rule {
-    /// The run stays if this attempt has failed before.
+    /// The run cannot migrate if this attempt has already failed.
     NeedsFirstTry(BlockIndex, Stays),
-    /// The run stays if an earlier migration has lost the key of a request.
+    /// The run cannot migrate if an earlier migration lost the key of a request.
     NeedsKeys,
     /// The new program cannot derive the key of a request that the run may have sent.
     LosesKeys,
 }
 
-/// Where something goes on.
+/// The destination of a wait or undo.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 enum Place {
-    /// Here, inside these blocks, outermost first.
+    /// An instruction and its enclosing blocks, outermost first.
     Moves {
         instruction: u32,
         blocks: Vec<(BlockIndex, Origin)>,
     },
-    /// Nowhere.
+    /// There is none, for this reason.
     Stays(Stays),
 }
 
-/// Where a block has its value from.
+/// The source of a block's value after a migration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Origin {
-    /// From this open block.
+    /// This open block of the old program.
     Old(BlockIndex),
-    /// As if it had just been entered.
+    /// The initial value, as if the block had just been entered.
     New,
-    /// From before this open block was converted, as long as its worker has done nothing since.
+    /// The value of this open block before its last conversion. Available only if the run has had no turn since.
     Unconverted(BlockIndex),
 }
 
 impl Origin {
-    /// The open block that it stands for.
+    /// Returns the corresponding block of the old program.
     const fn old(self) -> Option<BlockIndex> {
         match self {
             Origin::Old(block) | Origin::Unconverted(block) => Some(block),
@@ -115,29 +114,29 @@ impl Origin {
     }
 }
 
-/// Why there is no plan.
+/// The reason why a plan cannot be created or decoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NoPlan {
     /// One of the programs has no such worker.
     #[error("the new program has no worker `{0}`")]
     Gone(String),
-    /// A reactive function begins anew with each deploy.
-    #[error("`{0}` is a reactive function, which begins anew by itself")]
+    /// Reactive functions are not migrated; each deploy restarts them.
+    #[error("`{0}` is a reactive function; it restarts automatically and is not migrated")]
     Reactive(String),
-    /// The author paired what is not there, or not clear.
+    /// A `--place` pair matches nothing in the new program, or is ambiguous.
     #[error("{0}")]
     Unplaced(String),
-    /// The bytes are no plan.
-    #[error("the plan cannot be read: {0}")]
+    /// The bytes are not a valid plan.
+    #[error("cannot decode the migration plan: {0}")]
     Malformed(String),
 }
 
 impl Plan {
-    /// Finds out where the instances of a worker go on.
+    /// Creates a plan for the instances of a worker.
     ///
     /// # Errors
     ///
-    /// `Gone`, `Reactive`.
+    /// Fails if either program lacks the worker, or if it is a reactive function.
     pub fn new(
         old: &Program,
         new: &Program,
@@ -147,11 +146,11 @@ impl Plan {
         Plan::placed(old, new, worker, accepted, &[])
     }
 
-    /// As [`Plan::new`], with what the author says stands for what.
+    /// Like [`Plan::new`], with pairs of old and new commands that the user has specified.
     ///
     /// # Errors
     ///
-    /// `Gone`, `Reactive`, `Unplaced`.
+    /// Also fails if a pair is invalid.
     pub fn placed(
         old: &Program,
         new: &Program,
@@ -177,7 +176,7 @@ impl Plan {
         })
     }
 
-    /// The plan in a form that every node can read while the cluster runs the given semantics version.
+    /// Returns the plan in a form that every node can decode under the given semantics version.
     #[must_use]
     pub fn for_semantics(mut self, semantics: u32) -> Plan {
         if crate::semantics::guards_migrations(semantics) {
@@ -195,7 +194,7 @@ impl Plan {
         self
     }
 
-    /// Its bytes.
+    /// Encodes the plan.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let bytes = postcard::to_allocvec(self);
@@ -205,14 +204,14 @@ impl Plan {
                 false => postcard::to_extend(&(&self.steps, &self.guards), bytes),
             },
         );
-        bytes.expect("a plan holds only what can be encoded")
+        bytes.expect("a plan is always encodable")
     }
 
-    /// Reads a plan.
+    /// Decodes a plan.
     ///
     /// # Errors
     ///
-    /// `Malformed`.
+    /// Fails if the bytes are not a valid plan.
     pub fn decode(bytes: &[u8]) -> Result<Plan, NoPlan> {
         let malformed = |error: postcard::Error| NoPlan::Malformed(error.to_string());
         let (mut plan, mut rest) = postcard::take_from_bytes::<Plan>(bytes).map_err(malformed)?;
@@ -225,14 +224,14 @@ impl Plan {
         Ok(plan)
     }
 
-    /// The program that its workers take.
+    /// Returns the hash of the target program.
     #[must_use]
     pub fn to(&self) -> ProgramHash {
         self.to
     }
 
-    /// Each line of the old program at which a worker can wait, as `FILE:LINE`, with the line at which it goes on or
-    /// why it stays. In the order of the text.
+    /// Returns each line of the old program at which a run can wait, as `FILE:LINE` in source order, with its new line
+    /// or the reason why it cannot migrate.
     #[must_use]
     pub fn waits(&self, old: &Program, new: &Program) -> Vec<(String, Result<String, Stays>)> {
         let (Some(before), Some(after)) = (old.worker(&self.worker), new.worker(&self.worker))
@@ -274,7 +273,7 @@ impl Plan {
     }
 }
 
-/// The first block that needs the value from before its conversion.
+/// Returns the first block that needs its value from before a conversion.
 fn unconverted(blocks: &[(BlockIndex, Origin)]) -> Option<BlockIndex> {
     blocks.iter().find_map(|(_, origin)| match origin {
         Origin::Unconverted(old) => Some(*old),
@@ -282,7 +281,7 @@ fn unconverted(blocks: &[(BlockIndex, Origin)]) -> Option<BlockIndex> {
     })
 }
 
-/// Where a worker waits, as `FILE:LINE`: of several places the first in the text.
+/// Returns the `FILE:LINE` at which a run waits. With several branches, it is the first in source order.
 #[must_use]
 pub fn waits_at(program: &Program, worker: &Worker) -> String {
     let mut branches = worker.branches.iter();
@@ -295,7 +294,7 @@ pub fn waits_at(program: &Program, worker: &Worker) -> String {
         })
 }
 
-/// The text of a line that is named as `FILE:LINE`; empty where the program has none.
+/// Returns the source text at `FILE:LINE`, or an empty string if the program has no such line.
 #[must_use]
 pub fn text_of<'a>(program: &'a Program, at: &str) -> &'a str {
     let line = at.rsplit_once(':').and_then(|(file, line)| {

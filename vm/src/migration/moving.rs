@@ -1,8 +1,6 @@
-//! Moves one worker to the new program, as its plan says.
+//! Applies a plan to one waiting run.
 //!
-//! Before it: the worker between two turns. After it: the same worker in the new program, and what its waits need.
-//! Guarantees: the moved worker is checked as one from a snapshot is; on any error there is none, and the old one is
-//! unchanged. Leaves to others: history, the mailbox.
+//! The migrated run is validated like a decoded snapshot. The original is never modified, so an error leaves it intact.
 
 use super::commands::state_named;
 use super::{Origin, Place, Plan, Rule, Stays, steps};
@@ -14,24 +12,25 @@ use crate::turn::functions::RunHost;
 use crate::turn::{Effect, TurnContext, Used};
 use crate::worker::{Branch, Phase, Slot, Undo, Worker};
 
-/// A worker in its new program.
+/// The result of migrating a run.
 #[derive(Clone, Debug)]
 pub struct Moved {
-    /// The worker.
+    /// The run in the new program.
     pub worker: Worker,
-    /// Timers and subscriptions of its waits, where they changed.
+    /// The changes to its timers and subscriptions.
     pub effects: Vec<Effect>,
-    /// What it took.
+    /// The resources used.
     pub used: Used,
-    /// Whether a state was given the form of another version.
+    /// Whether a state was converted to another version.
     pub is_converted: bool,
 }
 
-/// Moves a worker that waits. `unconverted` is what it was in the new program, where it left that with its last step.
+/// Migrates a waiting run. For a rollback, `unconverted` is the run as it was in the target program, if its last step
+/// was the migration away from that program.
 ///
 /// # Errors
 ///
-/// Why it stays.
+/// Returns the reason why the run cannot migrate.
 pub fn migrate(
     (old, new): (&Program, &Program),
     plan: &Plan,
@@ -40,13 +39,13 @@ pub fn migrate(
     context: &TurnContext<'_>,
 ) -> Result<Moved, Stays> {
     if plan.from != old.hash() || plan.to != new.hash() || worker.phase != Phase::Waiting {
-        return Err(unfit("the plan is for another program"));
+        return Err(unfit("the plan belongs to another program"));
     }
     let before = old.definition(worker.definition);
     let index = new.index_of(&plan.worker);
     let definition = index.and_then(|index| new.definition(index));
     let (Some(before), Some(index), Some(definition)) = (before, index, definition) else {
-        return Err(unfit("it has no such worker"));
+        return Err(unfit("the worker is missing from one of the programs"));
     };
     let mover = Mover {
         plan,
@@ -56,7 +55,7 @@ pub fn migrate(
         shares_undos: crate::semantics::guards_migrations(context.semantics),
         unconverted: unconverted.map_or(&[], |worker| worker.branches.as_slice()),
     };
-    // A replica that knows only earlier semantics ignores the guards of a plan.
+    // Replicas that support only earlier semantics ignore guards, so guards apply only from version 4.
     let loses_keys =
         crate::semantics::guards_migrations(context.semantics) && mover.check_guards(worker)?;
     let (branches, unsettled) = mover.branches(worker)?;
@@ -86,7 +85,7 @@ pub fn migrate(
     })
 }
 
-/// Whether a call would wait without a timeout for a request that the host stops sending at a deadline.
+/// Returns whether a call would wait without a timeout for a request that the host stops sending at a deadline.
 fn outlives_deadline(worker: &Worker, definition: &WorkerDefinition) -> bool {
     worker.branches.iter().any(|branch| {
         let instruction = definition
@@ -105,7 +104,7 @@ fn unfit(what: &str) -> Stays {
     Stays::Unfit(what.to_owned())
 }
 
-/// Gives new blocks what they begin with, and waits the timers that they have now.
+/// Initialises new blocks, converts states, and updates the timers and subscriptions of waits.
 fn settle(
     program: (&Program, &WorkerDefinition),
     worker: &mut Worker,
@@ -123,14 +122,14 @@ fn settle(
     let failed = |error: &ScriptError| Stays::Failed(format!("{}: {}", error.code, error.message));
     match end {
         Ok(End::Waiting) => {}
-        Ok(_) => return Err(unfit("it would end")),
+        Ok(_) => return Err(unfit("the run would end during the migration")),
         Err(error) => return Err(failed(&error)),
     }
     changes.store(worker);
     Ok((effects, used))
 }
 
-/// An instruction, with the blocks around it.
+/// An instruction and its enclosing blocks.
 type Arrival<'a> = (u32, &'a [(BlockIndex, Origin)]);
 
 struct Mover<'a> {
@@ -139,12 +138,12 @@ struct Mover<'a> {
     before: &'a WorkerDefinition,
     after: &'a WorkerDefinition,
     shares_undos: bool,
-    /// As the worker was when it left the new program.
+    /// The branches that the run had when it left the target program.
     unconverted: &'a [Branch],
 }
 
 impl Mover<'_> {
-    /// Applies the rules for the places at which a run waits. Returns whether the move loses the key of a request.
+    /// Checks the guards of the run's waits. Returns whether the migration loses the key of a request.
     fn check_guards(&self, worker: &Worker) -> Result<bool, Stays> {
         let branches = || worker.branches.iter();
         let has_failed = |attempt: BlockIndex| {
@@ -170,7 +169,7 @@ impl Mover<'_> {
         Ok(loses_keys)
     }
 
-    /// The branches in their new places, and the blocks whose values are still to be made.
+    /// Returns the migrated branches, and the blocks whose values still have to be computed.
     fn branches(&self, worker: &Worker) -> Result<(Vec<Branch>, Vec<Unsettled>), Stays> {
         let mut branches: Vec<Branch> = Vec::with_capacity(worker.branches.len());
         let mut unsettled = Vec::new();
@@ -223,7 +222,7 @@ impl Mover<'_> {
         }
     }
 
-    /// The value that a state had before it was converted.
+    /// Returns the value that a state had before it was converted.
     fn unconverted(&self, old: BlockIndex, new: BlockIndex) -> Result<Option<Slot>, Stays> {
         let mut branches = self.unconverted.iter();
         let value = branches.find_map(|branch| {
@@ -235,7 +234,7 @@ impl Mover<'_> {
         value.map(Some).ok_or_else(missing)
     }
 
-    /// The open blocks with their values; `unsettled` hears of those whose values are still to be made.
+    /// Returns the frames and stack for the new blocks. Calls `unsettled` for each value that still has to be computed.
     fn values(
         &self,
         blocks: &[(BlockIndex, Origin)],
@@ -247,7 +246,7 @@ impl Mover<'_> {
             frames.push(*block);
             let definition = self.after.code.blocks.get(block.0 as usize);
             let kind = definition.map(|definition| &definition.kind);
-            let kind = kind.ok_or_else(|| unfit("a block is not in the program"))?;
+            let kind = kind.ok_or_else(|| unfit("a block is missing from the program"))?;
             if kind.handle().is_none() {
                 continue;
             }
@@ -308,7 +307,7 @@ impl Mover<'_> {
         Ok(moved)
     }
 
-    /// Which values of an undo are stale in its new blocks. The new undo must not read them.
+    /// Returns which values of an undo are stale. Fails if the new undo reads one of them.
     fn stale(
         &self,
         undo: &Undo,
@@ -330,7 +329,7 @@ impl Mover<'_> {
     }
 }
 
-/// What open blocks keep.
+/// Pairs each open block that has a value with that value.
 fn kept<'a>(
     worker: &WorkerDefinition,
     frames: &[BlockIndex],
@@ -343,7 +342,7 @@ fn kept<'a>(
     frames.iter().filter(keeps).copied().zip(stack).collect()
 }
 
-/// What a block keeps that has just been entered; a state is computed later.
+/// Returns the initial value of a block. A state gets a placeholder and is computed later.
 fn first(kind: &BlockKind) -> Option<Slot> {
     match kind {
         BlockKind::State { .. } => Some(Slot::State(crate::data::Data::Undefined)),
@@ -353,7 +352,7 @@ fn first(kind: &BlockKind) -> Option<Slot> {
     }
 }
 
-/// The new number of an open block.
+/// Returns the new index of an open block.
 fn renamed(blocks: &[(BlockIndex, Origin)], old: BlockIndex) -> Option<BlockIndex> {
     let mut blocks = blocks.iter();
     let found = blocks.find(|(_, from)| from.old() == Some(old));

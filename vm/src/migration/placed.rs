@@ -1,7 +1,6 @@
-//! What the author says stands for what, where the scripts do not say it: lines of waits, or names of states.
+//! Pairs of old and new commands that the user specifies with `--place`, such as `14=22` or `page=account`.
 //!
-//! Before it: words such as `14=22` or `page=account`. After it: `places`, which takes them for certain.
-//! Guarantees: a word that means nothing, or two things, is refused. Leaves to others: whether the place fits.
+//! A pair names lines or states, and overrides the automatic alignment. An ambiguous pair is an error.
 
 use std::str::FromStr;
 
@@ -11,7 +10,7 @@ use crate::program::{Program, WorkerDefinition};
 
 type Side<'a> = (&'a Program, &'a WorkerDefinition);
 
-/// One pair: what it was, and what it is now.
+/// An old line or state name, and the new one that corresponds to it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Placed {
     old: String,
@@ -31,7 +30,8 @@ impl FromStr for Placed {
                 new: new.to_owned(),
             }),
             _ => Err(format!(
-                "`{text}` pairs nothing: write OLD=NEW, lines of waits such as 14=22 or names of states such as page=account"
+                "invalid pair `{text}`; expected OLD=NEW with line numbers such as 14=22 or state names such as \
+                 page=account"
             )),
         }
     }
@@ -44,7 +44,7 @@ impl std::fmt::Display for Placed {
 }
 
 impl Placed {
-    /// Whether a worker has what the pair says it was.
+    /// Returns whether the old side of the pair occurs in a worker.
     #[must_use]
     pub fn is_in(&self, program: &Program, worker: &str) -> bool {
         let found = program.worker(worker);
@@ -54,7 +54,8 @@ impl Placed {
         })
     }
 
-    /// Pairs the two commands, and returns them. What the old program does not have is left to the plans of others.
+    /// Pairs the two commands and returns their indices. Returns `None` if the old side does not occur, since the pair
+    /// may be meant for another worker or program.
     pub(super) fn pair(
         &self,
         (old, before): (Side<'_>, &[Command]),
@@ -65,7 +66,8 @@ impl Placed {
         if rows.is_empty() {
             return Ok(None);
         }
-        // A line may also open a `race`, or send something: the commands that both lines have are meant, waits first.
+        // A line may also start a `race` or send a message. Prefer the kinds of command that both lines have, then
+        // waits.
         narrow(&mut rows, |row| {
             columns
                 .iter()
@@ -96,16 +98,16 @@ fn one(found: &[usize], what: &str) -> Result<usize, NoPlan> {
     match found {
         [one] => Ok(*one),
         [] => Err(NoPlan::Unplaced(format!(
-            "no wait and no state of the new script is `{what}`"
+            "`{what}` matches no wait or state in the new script"
         ))),
         more => Err(NoPlan::Unplaced(format!(
-            "`{what}` is {} waits or states: put them on lines of their own, or name them with `as`",
+            "`{what}` matches {} waits or states; put them on separate lines, or name them with `as`",
             more.len()
         ))),
     }
 }
 
-/// The waits of a line, or the states of a name.
+/// Returns the commands on a line, or the states with a name.
 fn find((program, worker): Side<'_>, commands: &[Command], what: &str) -> Vec<usize> {
     let number = what.rsplit(':').next().unwrap_or(what);
     let is_line = !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit());
@@ -120,13 +122,13 @@ fn find((program, worker): Side<'_>, commands: &[Command], what: &str) -> Vec<us
     let found = commands.iter().enumerate();
     let found = found.filter(|(_, command)| is_meant(command));
     let mut found: Vec<usize> = found.map(|(at, _)| at).collect();
-    // A step is only meant if nothing on its line waits.
+    // Other steps match only if the line has no wait.
     let is_effect = |kind: Kind| kind.is_step() && !kind.waits();
     narrow(&mut found, |at| !is_effect(commands[*at].kind));
     found
 }
 
-/// Whether `shop/orders.js:14` is `14`, `orders.js:14` or itself.
+/// Returns whether a position such as `shop/orders.js:14` matches `14`, `orders.js:14` or the full form.
 fn is_at(line: &str, what: &str) -> bool {
     let rest = line.strip_suffix(what);
     rest.is_some_and(|rest| rest.is_empty() || rest.ends_with([':', '/']))

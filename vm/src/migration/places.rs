@@ -1,8 +1,7 @@
-//! Where each wait of a program goes on in another: the commands that stand for each other, and the blocks around them.
+//! Finds the destination of each wait and undo in the new program.
 //!
-//! Before it: `commands`, `alignment`. After it: a plan, which `moving` follows.
-//! Guarantees: a wait continues only where the commands beside and inside it say so, and where `proof` accepts it.
-//! Leaves to others: whether the values of one worker fit.
+//! A wait is paired only if its arguments, contents and neighbours identify it, and `proof` accepts the result. The
+//! values of individual runs are checked later, when the plan is applied.
 
 use super::alignment::align;
 use super::commands::{Command, Kind, Others, Role, commands, inside_of, others, state_named};
@@ -16,7 +15,7 @@ use crate::program::{Program, WorkerDefinition};
 
 type Side<'a> = (&'a Program, &'a WorkerDefinition);
 
-/// What a plan says of a worker.
+/// The contents of a plan.
 pub(super) struct Found {
     pub(super) places: Vec<(u32, Place)>,
     pub(super) undos: Vec<(BlockIndex, Place)>,
@@ -24,7 +23,7 @@ pub(super) struct Found {
     pub(super) guards: Vec<Guard>,
 }
 
-/// Where all waits and undos of a worker go on.
+/// Finds the destinations of all waits and undos of a worker.
 pub(super) fn find(
     old: Side<'_>,
     new: Side<'_>,
@@ -65,7 +64,7 @@ pub(super) fn find(
     })
 }
 
-/// A state or a named step stands for the one of the same name, wherever that is, and for no other.
+/// Pairs states and named steps by name, regardless of position. This overrides the alignment.
 fn pair_by_name(before: &[Command], after: &[Command], pairs: &mut [Option<usize>]) {
     let named = |commands: &[Command], name: &str| {
         let mut found = commands
@@ -89,8 +88,8 @@ fn pair_by_name(before: &[Command], after: &[Command], pairs: &mut [Option<usize
     }
 }
 
-/// Adds the waits that were changed and whose continuation is still there: whoever stands in it has passed them. What was in
-/// one has to be in the other, and nothing else of the old script.
+/// Extends the pairs with edited waits whose continuation still exists, for runs that are inside that continuation. The
+/// new wait must contain all paired commands of the old one, and no others.
 fn with_openers(
     (old, before): (&WorkerDefinition, &[Command]),
     (new, after): (&WorkerDefinition, &[Command]),
@@ -112,7 +111,7 @@ fn with_openers(
         let mut partners = (0..after.len()).filter(is_new).filter(holds);
         all[row] = partners.next().filter(|_| partners.next().is_none());
     }
-    // Of two waits around the same commands neither is certain.
+    // If two waits claim the same partner, neither is certain.
     for row in 0..all.len() {
         let is_taken = |other: &usize| *other != row && all[*other] == all[row];
         if pairs[row].is_none()
@@ -128,8 +127,7 @@ fn with_openers(
     all
 }
 
-/// A state whose handle has the name that another one had does not stand for that one: the changes of both say so. Names by
-/// `as` stand above that.
+/// Unpairs states whose handle names were swapped, as their updates reveal. States named with `as` stay paired.
 fn part_exchanged_states(
     (old, before): (&WorkerDefinition, &[Command]),
     (new, after): (&WorkerDefinition, &[Command]),
@@ -160,7 +158,7 @@ fn part_exchanged_states(
     }
 }
 
-/// Whether the author has named a state with `as`.
+/// Returns whether a state is named with `as`.
 fn is_named(worker: &WorkerDefinition, state: &Command) -> bool {
     let block = state.opens.first();
     let block = block.and_then(|(_, block)| worker.code.blocks.get(block.0 as usize));
@@ -170,7 +168,7 @@ fn is_named(worker: &WorkerDefinition, state: &Command) -> bool {
     )
 }
 
-/// The only wait of a loop stands for the only wait of the loop that stands for it.
+/// Pairs the waits of two paired loops if each loop has exactly one.
 fn pair_only_waits(
     old: &WorkerDefinition,
     new: &WorkerDefinition,
@@ -202,16 +200,16 @@ fn only_wait(worker: &WorkerDefinition, commands: &[Command], at: usize) -> Opti
 }
 
 struct Finder<'a> {
-    /// Of the old program, and of the new one.
+    /// Of the old and the new program.
     others: (Others, Others),
-    /// The pairs that the author has given.
+    /// The pairs that the user has specified.
     placed: Vec<(usize, usize)>,
     old: Side<'a>,
     new: Side<'a>,
     before: Vec<Command>,
     after: Vec<Command>,
     pairs: Vec<Option<usize>>,
-    /// The same for commands that a worker stands in, and not at.
+    /// Like `pairs`, for commands that enclose the position of a run.
     around: Vec<Option<usize>>,
     accepted: Accepted,
 }
@@ -245,7 +243,7 @@ impl Finder<'_> {
 
     fn undo(&self, row: usize, start: u32) -> Option<Place> {
         let column = self.pairs[row]?;
-        // What undoes another step is another undo.
+        // An undo of a different step is a different undo.
         let step = |commands: &[Command], at: usize| {
             Some((
                 commands[at.checked_sub(1)?].kind,
@@ -266,7 +264,7 @@ impl Finder<'_> {
         })
     }
 
-    /// The command at which a branch stands that waits at an instruction.
+    /// Returns the command of a branch that waits at an instruction.
     fn rests_in(&self, at: u32, instruction: &Instruction) -> Option<usize> {
         let opener = |block: &BlockIndex| {
             let mut commands = self.before.iter();
@@ -340,7 +338,7 @@ impl Finder<'_> {
         }
     }
 
-    /// The blocks around a place of the new program, each with where its value comes from.
+    /// Returns the blocks that enclose a new position, each with the source of its value.
     fn blocks(&self, from: u32, to: u32) -> Result<Vec<(BlockIndex, Origin)>, Stays> {
         let open = self.old.1.code.blocks_around(&self.old.1.layout, from);
         let around = self.new.1.code.blocks_around(&self.new.1.layout, to);
@@ -371,7 +369,7 @@ impl Finder<'_> {
         Ok(blocks)
     }
 
-    /// The block of the old program that a block of the new one stands for.
+    /// Returns the old block that corresponds to a new one.
     fn partner(&self, block: BlockIndex) -> Option<BlockIndex> {
         let role_of = |command: &Command| {
             let mut opens = command.opens.iter();
@@ -396,7 +394,7 @@ impl Finder<'_> {
         self.new.1.code.blocks.get(block.0 as usize)
     }
 
-    /// Whether a block can be open although nobody entered it.
+    /// Checks that a block can be open although the run never entered it.
     fn can_begin(&self, block: BlockIndex) -> Result<(), Stays> {
         let inside = |what: &str| Err(Stays::Inside(what.to_owned()));
         match self.new_block(block).map(|block| &block.kind) {
@@ -407,22 +405,22 @@ impl Finder<'_> {
                 | BlockKind::Attempt { .. }
                 | BlockKind::Saga { .. },
             ) => Ok(()),
-            Some(BlockKind::Message { .. }) => inside("the answer to a message"),
+            Some(BlockKind::Message { .. }) => inside("a message handler"),
             Some(BlockKind::Child { .. }) => inside("a `spawn`"),
             Some(BlockKind::Each { .. } | BlockKind::Items { .. } | BlockKind::Item { .. }) => {
                 inside("a `forEach`")
             }
-            Some(BlockKind::Failure { .. }) => inside("what is done after a failure"),
+            Some(BlockKind::Failure { .. }) => inside("a failure handler"),
             Some(BlockKind::Parallel { .. } | BlockKind::Branch) => Err(Stays::Branches),
             Some(BlockKind::Undo { .. }) | None => Err(Stays::Undo),
         }
     }
 
-    /// Whether what an open block keeps can be dropped.
+    /// Checks that the value of an open block can be dropped.
     fn can_end(&self, block: BlockIndex, begins_state: bool) -> Result<(), Stays> {
         match self.old_block(block).map(|block| &block.kind) {
             Some(BlockKind::State { .. }) if self.accepted.lost => Ok(()),
-            // One of the new states may be meant to go on with it.
+            // One of the new states may be its successor.
             Some(BlockKind::State { .. }) if begins_state => {
                 Err(Stays::Unclear(self.state_name(block)))
             }
@@ -440,7 +438,7 @@ impl Finder<'_> {
         state_named(self.old.0, self.old.1, block)
     }
 
-    /// Whether one block can go on with what another one keeps.
+    /// Checks that a new block can continue with the value of an old one.
     fn fits(&self, from: BlockIndex, to: BlockIndex) -> Result<(), Stays> {
         let (Some(old), Some(new)) = (self.old_block(from), self.new_block(to)) else {
             return Err(Stays::Gone);
@@ -483,8 +481,8 @@ impl Finder<'_> {
     }
 }
 
-/// What a state begins with: its kind, and of an object the properties with theirs. None where the initialiser needs the
-/// time or an address.
+/// Returns the shape of a state's initial value: its type, and for an object the shapes of its properties. Returns
+/// `None` if the initialiser needs the time or an address.
 fn first_shape(side: Side<'_>, instruction: u32) -> Option<String> {
     let (program, worker) = side;
     let Some(Instruction::BlockEnterState { initial, .. }) =

@@ -1,53 +1,56 @@
-//! What an author can do so that workers move that stay, in the words that a deploy takes.
-//!
-//! Before it: a plan, and why workers stay. After it: people. Leaves to others: whether the remedy is right.
+//! Suggests the deploy options that would let blocked runs migrate.
 
 use super::commands::{Command, commands};
 use super::{Accepted, Plan, Stays};
 use crate::program::Program;
 
-/// Waits that are named of those that look alike.
+/// The maximum number of similar waits that a remedy lists.
 const NAMED: usize = 3;
 
 impl Plan {
-    /// What helps workers that stay at a line of the old program, which is `FILE:LINE`.
+    /// Returns a remedy for the runs that are blocked at `FILE:LINE` of the old program.
     #[must_use]
     pub fn remedy(&self, old: &Program, new: &Program, at: &str, why: &Stays) -> Option<String> {
         let remedy = match why {
             Stays::Gone => return self.other_waits(old, new, at),
             Stays::Again(_) | Stays::Never(_) | Stays::Around(_) => {
-                "if that is right: --accept order"
+                "if this is intended, use --accept order"
             }
             Stays::Lost(_) => {
-                "if it is not needed any more: --accept lost; if it has another name: --place OLD=NEW"
+                "if it is no longer needed, use --accept lost; if it was renamed, use --place OLD=NEW"
             }
             Stays::Unclear(_) => {
-                "or: --place OLD=NEW, with the names of both; if it is not needed any more: --accept lost"
+                "alternatively, pair the two names with --place OLD=NEW; if it is no longer needed, use --accept \
+                 lost"
             }
             Stays::Shape(_) => {
-                "raise its `version`, with `migrate` where old values do not fit; or keep them as they are: --accept shape"
+                "increase its `version` and add `migrate` to convert old values, or keep them unchanged with \
+                 --accept shape"
             }
-            Stays::Later(_) => "or keep it as it is: --accept shape",
+            Stays::Later(_) => "alternatively, keep it unchanged with --accept shape",
             Stays::Ambiguous { old: from, .. } => {
                 return Some(format!(
-                    "if it is another step, say where the old one is now: --place {}=LINE, or name both with `as`; if it has moved: --accept order",
+                    "if these are different steps, give the old step's new line with --place {}=LINE, or name \
+                     both with `as`; if the step has moved, use --accept order",
                     short(old, from)
                 ));
             }
             Stays::Attempt | Stays::NewKey { .. } => {
-                "deploy again when the attempt is over; if the request may be repeated: --accept keys"
+                "deploy again after the attempt has ended; if the request is safe to repeat, use --accept keys"
             }
-            Stays::UndoNotRecorded(_) => "if these runs need not undo that step: --accept undo",
-            Stays::Deadline => "migrate it again when the call has ended",
+            Stays::UndoNotRecorded(_) => {
+                "if these runs do not need to undo that step, use --accept undo"
+            }
+            Stays::Deadline => "migrate again after the call has ended",
             Stays::Inside(_) | Stays::Branches | Stays::Undo => {
-                "deploy again when it is past this wait, or begin it anew: --restart"
+                "deploy again after the run has passed this wait, or restart it with --restart"
             }
             Stays::Unfit(_) | Stays::Failed(_) => return None,
         };
         Some(remedy.to_owned())
     }
 
-    /// Whether a deploy accepts a pair, and can move the runs at a line with it, perhaps after an `--accept`.
+    /// Returns whether a pair is valid and lets the runs at a line migrate, possibly with an `--accept`.
     fn helps(&self, old: &Program, new: &Program, at: &str, pair: &str) -> bool {
         let plan = pair.parse().ok().and_then(|pair| {
             Plan::placed(old, new, &self.worker, Accepted::default(), &[pair]).ok()
@@ -58,7 +61,7 @@ impl Plan {
         })
     }
 
-    /// Which waits of the new program a wait may be now.
+    /// Suggests new waits that may correspond to an unpaired old one.
     fn other_waits(&self, old: &Program, new: &Program, at: &str) -> Option<String> {
         let (before, after) = (old.worker(&self.worker)?, new.worker(&self.worker)?);
         let waits = |command: &Command| command.kind.waits();
@@ -86,14 +89,14 @@ impl Plan {
             .map(|to| format!("--place {from}={}", short(new, to)));
         Some(match alike.as_slice() {
             [] if has_lookalikes => {
-                "no wait that looks alike can take over: deploy again when it is past this wait, or --restart".to_owned()
+                "no similar wait is compatible; deploy again after the run has passed this wait, or use --restart".to_owned()
             }
             [] => {
-                format!("say which wait it is now: --place {from}=LINE; or begin anew: --restart")
+                format!("give the new line of this wait with --place {from}=LINE, or restart the run with --restart")
             }
-            [only] => format!("if it is the wait at {only} now: {}", pairs.next()?),
+            [only] => format!("if this wait is now at {only}, use {}", pairs.next()?),
             several => format!(
-                "these waits look alike: {}. Say which it is: {}",
+                "similar waits are at {}; choose one with {}",
                 several[..several.len().min(NAMED)].join(", "),
                 pairs.take(NAMED).collect::<Vec<_>>().join(" or ")
             ),
@@ -101,7 +104,7 @@ impl Plan {
     }
 }
 
-/// A line as `--place` takes it: its number alone where the program has one file.
+/// Formats a line for `--place`, omitting the file name if the program has only one file.
 fn short<'a>(program: &Program, at: &'a str) -> &'a str {
     match program.sources().len() {
         1 => at.rsplit(':').next().unwrap_or(at),

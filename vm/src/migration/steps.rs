@@ -1,8 +1,8 @@
-//! Under which numbers services go on to know the steps of a worker that has moved.
+//! Preserves step ids across migrations.
 //!
-//! A step is known by its place in the script (`worker::asked`), and the new script has other places. Before it: what stands
-//! for what. After it: the moved worker, which asks here. Guarantees: a step that is repeated after a move has the key that
-//! it had; a new one has none that another step had.
+//! An idempotency key includes a step id, which is initially the index of the step's instruction. A migration changes
+//! these indices, so the run stores a mapping to the original ids. A step that is repeated after a migration keeps its
+//! key, and a new step never gets the key of another.
 
 use std::collections::BTreeSet;
 
@@ -11,13 +11,13 @@ use crate::commands::instruction::Instruction;
 use crate::program::WorkerDefinition;
 use crate::worker::number_of;
 
-/// The mark of a place that only the new script has.
+/// Marks the id of a step that exists only in the new program.
 const NEW: u32 = 1 << 31;
 
-/// Places of the new script, ascending, each with the number that it has for services.
+/// Instruction indices of the new program with their step ids, sorted.
 pub(super) type Steps = Vec<(u32, u32)>;
 
-/// The places whose numbers are others than they were.
+/// Maps the requests and concurrent loops of the new program to their old instruction indices.
 pub(super) fn find(
     (old, before): (&WorkerDefinition, &[Command]),
     (new, after): (&WorkerDefinition, &[Command]),
@@ -42,10 +42,10 @@ pub(super) fn find(
     steps
 }
 
-/// The same for a worker that has moved before.
+/// Combines a plan's mapping with the one that the run has from earlier migrations.
 pub(super) fn after_moves(steps: &Steps, before: &Steps, semantics: u32) -> Steps {
     let known = |place: u32| number_of(before, place);
-    // A step that an earlier move added may have had the same place then.
+    // A step that an earlier migration added may already have this id.
     let mut taken: BTreeSet<u32> = before.iter().map(|(_, number)| *number).collect();
     let mut unused = |number: u32| match crate::semantics::guards_migrations(semantics) {
         true => (number..u32::MAX).find(|number| taken.insert(*number)),
@@ -58,7 +58,7 @@ pub(super) fn after_moves(steps: &Steps, before: &Steps, semantics: u32) -> Step
     all.filter(|(place, number)| place != number).collect()
 }
 
-/// The instruction at which a branch stands while it asks.
+/// Returns the instruction at which a branch waits while it executes a command.
 pub(super) fn rests_at(worker: &WorkerDefinition, command: &Command) -> Option<u32> {
     let (_, opened) = match command.kind {
         Kind::Parallel | Kind::Items | Kind::Attempt => command.opens.first()?,

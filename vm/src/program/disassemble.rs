@@ -1,7 +1,4 @@
-//! The instructions of a program as text, as `check --emit ops` prints them.
-//!
-//! For people: the control level of each worker with its blocks, operands and source lines, then the
-//! functions. Nothing reads it back.
+//! The program listing that `check --emit ops` prints. It is meant for people and is never parsed.
 
 use std::fmt::Write;
 
@@ -15,7 +12,7 @@ use crate::program::{Program, WorkerDefinition};
 use crate::source::Span;
 
 impl Program {
-    /// Every worker's control instructions and every function's instructions, as text.
+    /// Lists the control instructions of all workers, followed by the instructions of all functions.
     pub fn disassemble(&self) -> String {
         let mut out = String::new();
         for worker in self.workers() {
@@ -36,7 +33,7 @@ impl Program {
         out
     }
 
-    /// The line of a span; of another file than the entry with its name.
+    /// Formats the line of a span, with the file name unless it is in the entry module.
     fn line(&self, span: Span) -> String {
         match self.sources().locate(span.start) {
             Some((source, position)) if source.name == self.source().name => {
@@ -439,7 +436,7 @@ fn retry_text(retry: &Retry) -> String {
         max_ms,
     } = retry.backoff;
     format!(
-        " at most {} times, rests {first_ms} * {factor} <= {max_ms}",
+        " at most {} times, backoff {first_ms} * {factor} <= {max_ms}",
         retry.attempts
     )
 }

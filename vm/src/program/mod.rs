@@ -1,7 +1,6 @@
-//! A compiled program: everything that its workers need, in one value that is named by its hash.
+//! A compiled program: a self-contained set of workers, identified by its hash.
 //!
-//! `compiler` makes it, deploying carries it, `turn` runs it. Decoding verifies all of it, so that bytes
-//! from a log or a bus never reach the machine unchecked.
+//! Decoding verifies the whole program, so bytes from the log or the bus never reach the interpreter unchecked.
 
 pub(crate) mod disassemble;
 
@@ -17,10 +16,10 @@ use crate::machine::memory::Spare;
 use crate::source::{Source, Sources, Span};
 use serde::{Deserialize, Serialize};
 
-/// The first byte of an encoded program.
+/// The format version, which is the first byte of an encoded program.
 pub const PROGRAM_VERSION: u8 = 3;
 
-/// The name of a program: the BLAKE3 hash of its encoding.
+/// The identity of a program: the BLAKE3 hash of its encoding.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ProgramHash(pub [u8; 32]);
 
@@ -43,18 +42,18 @@ impl std::fmt::Debug for ProgramHash {
 pub struct Program {
     pub(crate) content: Content,
     hash: ProgramHash,
-    /// For the turns of its workers.
+    /// Reusable memory for turns.
     pub(crate) spare: Spare,
 }
 
-/// What is encoded.
+/// The encoded part of a program.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Content {
-    /// Its functions, and the files that they stand in.
+    /// Its functions and source files.
     pub code: Code,
-    /// Its workers, in the order of the module.
+    /// Its workers, in declaration order.
     pub workers: Vec<WorkerDefinition>,
-    /// Names that the scripts send to and that are no workers of the program, in the order of first use.
+    /// The external names that it sends to, in order of first use.
     pub names_used: Vec<String>,
 }
 
@@ -63,62 +62,62 @@ pub struct Content {
 pub struct WorkerDefinition {
     /// Its name, unique in the program.
     pub name: String,
-    /// What the script says about it.
+    /// The options passed to `act`.
     pub options: WorkerOptions,
-    /// Whether it can be addressed; one that is not exported can only be spawned.
+    /// Whether it can be addressed by name. Otherwise it can only be spawned.
     pub exported: bool,
-    /// The call of `act`.
+    /// The span of the `act` call.
     pub span: Span,
     /// Its instructions.
     pub code: ControlCode,
-    /// What is derived from them when the program is checked.
+    /// The block structure, which verification derives from the instructions.
     #[serde(skip)]
     pub layout: Layout,
 }
 
 impl WorkerDefinition {
-    /// The block that keeps the value of a handle.
+    /// Returns the block that holds the value of a handle.
     pub(crate) fn block_of(&self, handle: Handle) -> Option<BlockIndex> {
         self.layout.block_of(handle)
     }
 }
 
-/// Why bytes are not a program.
+/// The reason why a program is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProgramError {
-    /// More bytes than a program may have.
-    #[error("the program has {0}")]
+    /// It exceeds the size limit.
+    #[error("the program is too large: {0}")]
     TooLarge(String),
-    /// Made by another version.
-    #[error("the program has format {found}, this version reads format {PROGRAM_VERSION}")]
+    /// It has an unsupported format version.
+    #[error("unsupported program format {found}; this version reads format {PROGRAM_VERSION}")]
     Version {
-        /// The first byte.
+        /// The version found.
         found: u8,
     },
-    /// Not an encoding of a program.
-    #[error("the program cannot be decoded: {0}")]
+    /// Its encoding is invalid.
+    #[error("cannot decode the program: {0}")]
     Malformed(String),
-    /// Control code that is not sound.
+    /// A worker's control code failed verification.
     #[error("worker `{worker}`: {error}")]
     Control {
-        /// The worker that it belongs to.
+        /// The name of the worker.
         worker: String,
-        /// What is wrong, and at which instruction.
+        /// The problem and the instruction that has it.
         error: String,
     },
-    /// Functions that are not sound.
+    /// A function failed verification.
     #[error("{0}")]
     Code(#[from] VerifyError),
-    /// Functions that call a built-in that this version does not have.
-    #[error("the program uses `{0}`, which this version does not have")]
+    /// It uses a built-in that this binary does not have.
+    #[error("the program uses the built-in `{0}`, which this version does not support")]
     UnknownBuiltIn(String),
-    /// Two workers of one name, or none.
-    #[error("the program's workers have no names, or the same")]
+    /// It has no workers, or a worker's name is empty or duplicated.
+    #[error("a program needs at least one worker, and worker names must be unique and not empty")]
     Names,
 }
 
 impl Program {
-    /// Verifies and names a program.
+    /// Verifies a program and computes its hash.
     pub fn new(mut content: Content, limits: &Limits) -> Result<Program, ProgramError> {
         crate::bytecode::verify::verify(&mut content.code)?;
         let bytes = encode(&content)?;
@@ -160,7 +159,7 @@ impl Program {
         }
         if content.code.sources.is_empty() || content.code.functions.is_empty() {
             return Err(ProgramError::Malformed(
-                "there is no source or no function".to_owned(),
+                "it has no sources or no functions".to_owned(),
             ));
         }
         crate::bytecode::verify::verify(&mut content.code)?;
@@ -175,23 +174,23 @@ impl Program {
         })
     }
 
-    /// The hash that names it.
+    /// Returns its hash.
     pub fn hash(&self) -> ProgramHash {
         self.hash
     }
 
-    /// Its bytes: a version and the content.
+    /// Encodes it as a version byte followed by the content.
     pub fn encode(&self) -> Vec<u8> {
-        encode(&self.content).expect("a program that was made once can be encoded again")
+        encode(&self.content).expect("a verified program is encodable")
     }
 
-    /// Reads and verifies a program.
+    /// Decodes and verifies a program.
     pub fn decode(bytes: &[u8], limits: &Limits) -> Result<Program, ProgramError> {
         if bytes.len() as u64 > limits.program_bytes {
             return Err(ProgramError::TooLarge(Limit::ProgramBytes.message(limits)));
         }
         let Some((version, content)) = bytes.split_first() else {
-            return Err(ProgramError::Malformed("there are no bytes".to_owned()));
+            return Err(ProgramError::Malformed("the input is empty".to_owned()));
         };
         if *version != PROGRAM_VERSION {
             return Err(ProgramError::Version { found: *version });
@@ -201,28 +200,28 @@ impl Program {
             decoded.map_err(|error| ProgramError::Malformed(error.to_string()))?;
         if !rest.is_empty() {
             return Err(ProgramError::Malformed(
-                "there are bytes behind it".to_owned(),
+                "unexpected trailing bytes".to_owned(),
             ));
         }
         Program::checked(content, bytes, limits)
     }
 
-    /// Its workers, in the order of the module.
+    /// Iterates over its workers in declaration order.
     pub fn workers(&self) -> impl Iterator<Item = &WorkerDefinition> {
         self.content.workers.iter()
     }
 
-    /// A worker by name.
+    /// Returns the worker with a name.
     pub fn worker(&self, name: &str) -> Option<&WorkerDefinition> {
         self.workers().find(|worker| worker.name == name)
     }
 
-    /// A worker by index.
+    /// Returns the worker at an index.
     pub(crate) fn definition(&self, index: WorkerIndex) -> Option<&WorkerDefinition> {
         self.content.workers.get(index.0 as usize)
     }
 
-    /// The index of a worker.
+    /// Returns the index of the worker with a name.
     pub(crate) fn index_of(&self, name: &str) -> Option<WorkerIndex> {
         self.content
             .workers
@@ -231,7 +230,7 @@ impl Program {
             .map(|index| WorkerIndex(index as u32))
     }
 
-    /// Where an instruction of a worker comes from, as `FILE:LINE`.
+    /// Returns the source position of a worker's instruction as `FILE:LINE`.
     pub(crate) fn line_of(&self, worker: &WorkerDefinition, instruction: u32) -> String {
         let span = worker.code.spans.get(instruction as usize);
         let place = span.and_then(|span| self.sources().locate(span.start));
@@ -240,7 +239,7 @@ impl Program {
         })
     }
 
-    /// Whether an instruction may send to a service: to a name that is no worker of the program, or to a computed address.
+    /// Returns whether an instruction may send to a service: its target is an external name or a computed address.
     pub(crate) fn may_ask_service(
         &self,
         worker: &WorkerDefinition,
@@ -267,7 +266,7 @@ impl Program {
         }
     }
 
-    /// Whether a worker has an undo, or awaits the result of one that has.
+    /// Returns whether a worker has an undo, or awaits the result of a child that may have one.
     pub(crate) fn may_undo(&self, name: &str) -> bool {
         let mut workers: Vec<WorkerIndex> = self.index_of(name).into_iter().collect();
         let mut next = 0;
@@ -286,23 +285,23 @@ impl Program {
         false
     }
 
-    /// Names that the scripts send to and that are no workers of the program, in the order of first use.
+    /// Iterates over the external names that it sends to, in order of first use.
     pub fn names_used(&self) -> impl Iterator<Item = &str> {
         self.content.names_used.iter().map(String::as_str)
     }
 
-    /// The script that it was made from; what that imports stands behind it in `sources`.
+    /// Returns its entry module.
     pub fn source(&self) -> &Source {
         let entry = self.sources().iter().next();
         entry.expect("verified code has a source")
     }
 
-    /// All files that it was made from, the entry first.
+    /// Returns all of its source files, the entry module first.
     pub fn sources(&self) -> &Sources {
         &self.content.code.sources
     }
 
-    /// Its functions.
+    /// Returns its functions.
     pub fn code(&self) -> &Code {
         &self.content.code
     }
@@ -313,7 +312,7 @@ fn encode(content: &Content) -> Result<Vec<u8>, ProgramError> {
         .map_err(|error| ProgramError::Malformed(error.to_string()))
 }
 
-/// Every constant and function that control code or options hold.
+/// Iterates over the constants and functions in a worker's control code and options.
 fn constants(worker: &WorkerDefinition) -> impl Iterator<Item = &Data> {
     let operands = worker
         .code

@@ -1,6 +1,4 @@
-//! What a reactive function knows: its sources, what they said last, and its result.
-//!
-//! `control/react` changes it, the snapshot keeps it. Its size is that of what is read.
+//! The stored state of a reactive function: its sources, their latest values, and its result.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,48 +7,49 @@ use super::told::{Said, Told, error_of};
 use crate::codes;
 use crate::data::{Address, Data};
 
-/// How many sources are shown with a result.
+/// The maximum number of sources listed with a result.
 const SHOWN_SOURCES_MAX: usize = 100;
 
-/// Characters of a source that are shown with a result.
+/// The maximum length of a listed source, in characters.
 const SHOWN_LABEL_MAX: usize = 100;
 
-/// All that a reactive function knows between two turns.
+/// The state of a reactive function between turns.
 #[derive(Clone, Debug, PartialEq, Default, Serialize, Deserialize)]
 pub(crate) struct Knowledge {
-    /// In the order of subscription, so that numbers ascend.
+    /// In subscription order, so their numbers ascend.
     pub(crate) sources: Vec<Known>,
     pub(crate) result: Option<Settled>,
 }
 
-/// A source that is read.
+/// A source that the function reads.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Known {
-    /// The source, as the script made it.
+    /// The source object that the script created.
     pub(crate) source: Data,
-    /// The number of the subscription or question within the run.
+    /// The number of the subscription or request within the run.
     pub(crate) watch: u64,
-    /// Of a clock.
+    /// For a clock: the timer of its next tick.
     pub(crate) timer: Option<u64>,
     pub(crate) said: Option<Said>,
-    /// The step of the source that made it; of a clock, the time; of an effect, which answer it is.
+    /// The step of the source that produced the value. For a clock it is the time, and for an effect the number of
+    /// replies.
     pub(crate) version: u64,
-    /// The chain that it told.
+    /// The dependency chain from its last update.
     pub(crate) chain: Vec<String>,
-    /// Whether the function itself was found in the chain.
+    /// Whether that chain contained this function.
     pub(crate) is_cyclic: bool,
 }
 
-/// A result, and the versions of the sources that it was made of.
+/// A result, and the source versions from which it was computed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Settled {
     pub(crate) said: Said,
-    /// Numbers of subscriptions, with versions.
+    /// Pairs of subscription number and version.
     pub(crate) used: Vec<(u64, u64)>,
 }
 
 impl Known {
-    /// Takes what the source told. True where the function has to look at it.
+    /// Applies an update from the source. Returns whether the function must be recomputed.
     pub(crate) fn take(&mut self, told: Told, version: u64, myself: &str) -> bool {
         self.version = version;
         if told.chain.iter().any(|name| name == myself) {
@@ -60,7 +59,7 @@ impl Known {
             let message = format!("a cycle of reactive functions: {}", cycle.join(" → "));
             return self.find_cycle(&message);
         }
-        // What another function of the cycle makes of the error does not show that the cycle is gone.
+        // An error may be the cycle error, passed on by another function. Only a value proves that the cycle is gone.
         if self.is_cyclic && !matches!(told.said, Some(Said::Value(_))) {
             return false;
         }
@@ -73,7 +72,7 @@ impl Known {
         changed
     }
 
-    /// What is read, in a few words.
+    /// Returns a short description of the source.
     fn label(&self) -> String {
         match Source::read(&self.source) {
             Ok(Source::State { of, name }) => format!("{of} {name}"),
@@ -97,7 +96,7 @@ impl Known {
 }
 
 impl Knowledge {
-    /// What is told to those who read the function.
+    /// Returns the update for the function's subscribers.
     pub(crate) fn told(&self, myself: &Address) -> Told {
         let longest = self.sources.iter().map(|known| &known.chain);
         let longest = longest.max_by_key(|chain| chain.len());
@@ -110,8 +109,7 @@ impl Knowledge {
         }
     }
 
-    /// The result as people see it: `{ value }` or `{ error }`, and `used`, the sources with the versions
-    /// that it was made of. As a message is.
+    /// Returns the result as a message for clients: `{ value }` or `{ error }`, plus `sources` with the versions used.
     pub(crate) fn shown(&self) -> Data {
         let mut properties: Vec<(&str, Data)> = Vec::with_capacity(2);
         let Some(result) = &self.result else {
@@ -147,7 +145,7 @@ impl Knowledge {
         Data::array(shown.collect()).unwrap_or_default()
     }
 
-    /// The numbers of its subscriptions; clocks and effects have none.
+    /// Returns the numbers of its subscriptions. Clocks and effects have none.
     pub(crate) fn subscriptions(&self) -> Vec<u64> {
         let subscribed = self.sources.iter().filter(|known| {
             let source = Source::read(&known.source);
@@ -156,7 +154,7 @@ impl Knowledge {
         subscribed.map(|known| known.watch).collect()
     }
 
-    /// The questions to services that it keeps: their numbers, and whether an answer has come.
+    /// Returns the number and source of each effect, and whether it has a reply.
     pub(crate) fn effects(&self) -> Vec<(u64, Source, bool)> {
         let effects = self.sources.iter().filter_map(|known| {
             let source = Source::read(&known.source).ok()?;
@@ -166,16 +164,16 @@ impl Knowledge {
         effects.collect()
     }
 
-    /// The source of a subscription.
+    /// Returns the source with a subscription number.
     pub(crate) fn source_mut(&mut self, watch: u64) -> Option<&mut Known> {
         self.sources.iter_mut().find(|known| known.watch == watch)
     }
 }
 
-/// An error as a message has it.
+/// Converts an error to a valid message.
 fn shown_error(error: &Data) -> Data {
     let Data::Error(thrown) = error else {
-        // What a script throws may be no message.
+        // A script can throw a value that is not a valid message.
         return match error.shape().needs_normalising {
             true => Data::from(error.to_json().as_str()),
             false => error.clone(),

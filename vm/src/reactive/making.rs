@@ -1,6 +1,4 @@
-//! Makes sources as values of a script.
-//!
-//! Before: `stateOf`, `effect`, `clock` and calls of reactive functions, at both stages. After: `Source::read`.
+//! Creates the source objects that `stateOf`, `effect`, `clock` and calls to reactive functions return.
 
 use super::source::{ARGUMENTS, KIND, OF};
 use crate::data::PropertyTable;
@@ -9,7 +7,7 @@ use crate::error::Trap;
 use crate::machine::Machine;
 use crate::text::Text;
 
-/// The source that is a state.
+/// Creates a source for a named state of an instance.
 pub fn state_source<'p>(
     machine: &mut Machine<'p>,
     of: Value<'p>,
@@ -18,7 +16,7 @@ pub fn state_source<'p>(
     source(machine, "state", [(OF, of), ("name", name)])
 }
 
-/// The source that is what a service answers.
+/// Creates a source for a service's reply to a request.
 pub fn effect_source<'p>(
     machine: &mut Machine<'p>,
     of: Value<'p>,
@@ -27,12 +25,12 @@ pub fn effect_source<'p>(
     source(machine, "effect", [(OF, of), ("request", request)])
 }
 
-/// The source that is the time.
+/// Creates a source for the time.
 pub fn clock_source<'p>(machine: &mut Machine<'p>, period: Value<'p>) -> Result<Value<'p>, Trap> {
     source(machine, "clock", [("ms", period)])
 }
 
-/// The source that is the result of a reactive function.
+/// Creates a source for the result of a reactive function.
 pub fn result_source<'p>(
     machine: &mut Machine<'p>,
     of: Value<'p>,

@@ -1,8 +1,6 @@
-//! Reactive functions: what they read, what they know of it, and what they tell those who read them.
+//! Data types for reactive functions: sources, stored dependencies, and updates for subscribers.
 //!
-//! The build stage and the functions `stateOf`, `effect` and `clock` make sources; `control/react` keeps
-//! what is known of them in the worker; hosts carry what is told. Plain data only: subscribing, timers
-//! and delivery are left to the host.
+//! `turn::control::react` evaluates the functions. The host manages subscriptions, timers and delivery.
 
 mod known;
 mod making;

@@ -1,7 +1,4 @@
-//! A source as data: what scripts make of `stateOf`, `effect`, `clock` and a call of a reactive function.
-//!
-//! The functions of the language make the object, `Source::read` reads it where it is used. What a
-//! subscriber asks of an instance (`Part`, and the request that says it) is made from it.
+//! Parses source objects, and builds the subscription requests for them.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,25 +6,25 @@ use crate::codes;
 use crate::data::{Address, Data};
 use crate::error::ScriptError;
 
-/// The property that says which kind of source an object is.
+/// The property that holds the kind of a source object.
 pub const KIND: &str = "source";
 /// The property with the address of a worker, service or reactive function.
 pub(crate) const OF: &str = "of";
 /// The property with the arguments of a reactive function.
 pub(crate) const ARGUMENTS: &str = "args";
 
-/// Bytes of a key that shows the arguments; longer ones are shown as a hash.
+/// The maximum length of an instance key that spells out the arguments. Longer arguments are hashed.
 const READABLE_KEY_BYTES_MAX: usize = 200;
 
-/// The shortest period of a clock, in milliseconds: each tick is a turn.
+/// The shortest clock period in milliseconds. Each tick costs a turn.
 pub(crate) const CLOCK_MIN_MS: f64 = 100.0;
 
-/// Something that a reactive function can read.
+/// A value that a reactive function can read.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Source {
     /// The result of a reactive function for some arguments.
     Result {
-        /// The function, by its bare name.
+        /// The name of the function, without a key.
         of: Address,
         /// An array.
         arguments: Data,
@@ -36,34 +33,34 @@ pub enum Source {
     State {
         /// The instance.
         of: Address,
-        /// The name that `as` gave it.
+        /// The state's `as` name.
         name: String,
     },
-    /// The answer of a service to a request.
+    /// A service's reply to a request.
     Effect {
         /// The service.
         service: Address,
-        /// What it is asked.
+        /// The request.
         request: Data,
     },
-    /// The time, in steps.
+    /// The time, rounded down to a multiple of a period.
     Clock {
-        /// How long a step is, in milliseconds.
+        /// The period in milliseconds.
         period_ms: u64,
     },
 }
 
-/// What of an instance is read.
+/// The part of an instance that a subscriber reads.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Part {
     /// The result of a reactive function.
     Result,
-    /// The state that `as` gave this name.
+    /// The state with this `as` name.
     State(String),
 }
 
 impl Part {
-    /// What a request for a subscription is about; none where it is no such request.
+    /// Parses a subscription request. Returns `None` if it is invalid.
     pub fn requested(request: &Data) -> Option<Part> {
         match (request.property("state"), request.property(ARGUMENTS)) {
             (Some(Data::Text(name)), _) => Some(Part::State(name.to_string())),
@@ -72,13 +69,13 @@ impl Part {
         }
     }
 
-    /// The arguments in a request for a result: what the function's instance is started with.
+    /// Returns the arguments in a request for a result. They become the `config` of the function's instance.
     pub fn arguments(request: &Data) -> Data {
         request.property(ARGUMENTS).cloned().unwrap_or_default()
     }
 }
 
-/// The key of the instance that computes a reactive function for some arguments (an array).
+/// Returns the key of the instance that computes a reactive function for an array of arguments.
 pub fn instance_key(arguments: &Data) -> String {
     let text = arguments.to_json();
     if text.len() <= READABLE_KEY_BYTES_MAX {
@@ -87,18 +84,18 @@ pub fn instance_key(arguments: &Data) -> String {
     format!("#{}", blake3::hash(&arguments.encode()).to_hex())
 }
 
-/// What a subscription to a result says.
+/// Returns the subscription request for a result.
 pub fn result_request(arguments: &Data) -> Data {
     Data::object_from([(ARGUMENTS, arguments.clone())]).unwrap_or_default()
 }
 
-/// What a subscription to a state says.
+/// Returns the subscription request for a state.
 pub(crate) fn state_request(name: &str) -> Data {
     Data::object_from([("state", Data::from(name))]).unwrap_or_default()
 }
 
 impl Source {
-    /// Reads a source that a function of the language made.
+    /// Parses a source object.
     pub(crate) fn read(value: &Data) -> Result<Source, ScriptError> {
         let property = |name: &str| value.property(name);
         let address = || match property(OF) {
@@ -139,7 +136,7 @@ impl Source {
     }
 }
 
-/// Whether a clock can have this period.
+/// Returns whether a clock period is valid.
 pub fn is_period(period_ms: f64) -> bool {
     (CLOCK_MIN_MS..=crate::limits::DELAY_MAX_MS).contains(&period_ms) && period_ms.fract() == 0.0
 }

@@ -1,7 +1,7 @@
-//! What a source tells its subscribers: a value or an error, and the functions that it came through.
+//! Updates that a source sends to its subscribers.
 //!
-//! A worker's state is told as it is; a reactive function adds its chain, by which cycles are found. It
-//! travels as data, so that history shows it. What cannot be read is an error as a value.
+//! An update holds a value or an error. A reactive function adds its dependency chain, which reveals cycles. Updates
+//! are encoded as ordinary data, so history can show them.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,26 +9,26 @@ use crate::codes::ErrorCode;
 use crate::data::{Data, ErrorKind, PropertyTable};
 use crate::error::ScriptError;
 
-/// A value, or the error that `get` throws instead.
+/// The current value of a source.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Said {
-    /// What `get` gives.
+    /// The value that `get` returns.
     Value(Data),
-    /// What `get` throws.
+    /// The error that `get` throws.
     Error(Data),
 }
 
-/// What a source tells.
+/// An update from a source.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct Told {
-    /// Nothing while a reactive function waits for its first sources.
+    /// `None` until a reactive function has its first result.
     pub said: Option<Said>,
-    /// The longest chain of reactive functions below what is said, beginning with the one that says it.
+    /// The longest chain of reactive functions that the value depends on, starting with the sender.
     pub chain: Vec<String>,
 }
 
 impl Told {
-    /// A value of a worker.
+    /// Creates an update with a value and no chain.
     pub fn value(value: Data) -> Told {
         Told {
             said: Some(Said::Value(value)),
@@ -36,7 +36,7 @@ impl Told {
         }
     }
 
-    /// As it travels.
+    /// Encodes the update.
     pub fn to_data(&self) -> Data {
         let mut properties = Vec::with_capacity(2);
         match &self.said {
@@ -51,14 +51,14 @@ impl Told {
         }
         let properties = properties.into_iter();
         let told = Data::object(properties.map(|(key, value)| (key.into(), value)).collect());
-        // A value at the limit of depth stands one level deeper here.
+        // Wrapping adds a level, which can exceed the depth limit.
         told.unwrap_or_else(|_| {
             let code = crate::codes::LIMIT_VALUE_DEPTH;
             told_error(code.code, "the value nests too deep to be told")
         })
     }
 
-    /// Reads what was told.
+    /// Decodes an update.
     pub(crate) fn from_data(data: &Data) -> Told {
         let said = match (data.property("error"), data.property("value")) {
             (Some(error), _) => Some(Said::Error(error.clone())),
@@ -76,18 +76,18 @@ impl Told {
     }
 }
 
-/// What is told of a state that is not there: `undefined`.
+/// Returns the encoded update for a state that does not exist: `undefined`.
 pub fn told_nothing() -> Data {
     Told::value(Data::Undefined).to_data()
 }
 
-/// What is told where something cannot be read.
+/// Returns the encoded update for a source that cannot be read.
 pub fn told_error(code: &str, message: &str) -> Data {
     let error = error_object(code, message);
     Data::object_from([("error", error)]).unwrap_or_default()
 }
 
-/// The error value of a code.
+/// Creates an error object with a code.
 pub(crate) fn error_of(code: ErrorCode, message: &str) -> Data {
     error_object(code.code, message)
 }
@@ -99,7 +99,7 @@ fn error_object(code: &str, message: &str) -> Data {
     Data::error(ErrorKind::Error, properties).unwrap_or_default()
 }
 
-/// What `get` throws for an error: the value that was thrown, where it can be kept.
+/// Returns the value that `get` throws for an error: the original thrown value, if it can be stored.
 pub(crate) fn error_data(error: &ScriptError) -> Data {
     match &error.value {
         Some(value)

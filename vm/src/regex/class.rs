@@ -1,46 +1,45 @@
-//! Sets of characters: `[a-z]`, `\d`, `\p{L}`, and what the flag `v` makes of them.
+//! Character classes: `[a-z]`, `\d`, `\p{L}`, and the set operations of the `v` flag.
 //!
-//! Before: `emit`. After: `matcher`. Guarantees: membership is decided from the tree of the class, so
-//! that a class takes no more memory than its text; ASCII is answered from a bitmap; without regard
-//! to case, a character belongs where one like it does.
+//! Membership is evaluated on the class's expression tree, so memory is proportional to the pattern. ASCII characters
+//! use a bitmap. In case-insensitive mode, a character matches if any of its case variants does.
 
 use super::fold::{Fold, all_like};
 use super::property::Property;
 
-/// A class with its bitmap.
+/// A character class with its ASCII bitmap.
 #[derive(Debug)]
 pub(super) struct Class {
     /// One bit for each ASCII character.
     pub(super) ascii: u128,
     set: Set,
     fold: Fold,
-    /// Steps above the usual that a question about a character outside ASCII counts.
+    /// The extra steps charged for testing a non-ASCII character.
     pub(super) weight: u64,
 }
 
-/// Parts of a class that are asked in one step.
+/// The number of set tests that count as one step.
 const PARTS_A_STEP: u64 = 4;
 
 /// A set of characters.
 #[derive(Clone, Debug)]
 pub(super) enum Set {
-    /// Ranges, both ends included, in ascending order.
+    /// Inclusive ranges in ascending order.
     Ranges(Vec<(u32, u32)>),
-    /// What Unicode says, or all else.
-    Property { property: Property, negated: bool },
-    /// In any of them.
+    /// A Unicode property or its complement.
+    Property {
+        property: Property,
+        negated: bool,
+    },
     Union(Vec<Set>),
-    /// In all of them.
     Intersection(Vec<Set>),
-    /// In the first and none of the others.
+    /// The first set minus all others.
     Subtraction(Vec<Set>),
-    /// Not in it.
     Not(Box<Set>),
 }
 
 const DIGITS: &[(u32, u32)] = &[(0x30, 0x39)];
 const WORD: &[(u32, u32)] = &[(0x30, 0x39), (0x41, 0x5A), (0x5F, 0x5F), (0x61, 0x7A)];
-/// White space and ends of lines.
+/// White space and line terminators.
 const SPACES: &[(u32, u32)] = &[
     (0x09, 0x0D),
     (0x20, 0x20),
@@ -55,7 +54,7 @@ const SPACES: &[(u32, u32)] = &[
 ];
 const LINE_ENDS: &[(u32, u32)] = &[(0x0A, 0x0A), (0x0D, 0x0D), (0x2028, 0x2029)];
 
-/// Whether a character ends a line.
+/// Returns whether a character is a line terminator.
 pub(super) fn is_line_end(character: u32) -> bool {
     matches!(character, 0x0A | 0x0D | 0x2028 | 0x2029)
 }
@@ -77,7 +76,7 @@ impl Set {
         Set::Ranges(LINE_ENDS.to_vec())
     }
 
-    /// All else.
+    /// Returns the complement if `negated` is true.
     pub(super) fn negated(self, negated: bool) -> Set {
         if negated {
             Set::Not(Box::new(self))
@@ -86,7 +85,7 @@ impl Set {
         }
     }
 
-    /// Ranges in order, those that touch as one.
+    /// Sorts ranges and merges adjacent ones.
     pub(super) fn ranges(mut ranges: Vec<(u32, u32)>) -> Set {
         ranges.sort_unstable();
         let mut merged: Vec<(u32, u32)> = Vec::with_capacity(ranges.len());
@@ -99,7 +98,7 @@ impl Set {
         Set::Ranges(merged)
     }
 
-    /// How many sets have to be asked at most.
+    /// Returns the maximum number of tests for one character.
     fn parts(&self) -> u64 {
         match self {
             Set::Ranges(_) | Set::Property { .. } => 1,
@@ -160,7 +159,7 @@ impl Class {
         }
     }
 
-    /// Bytes that it takes.
+    /// Returns its size in memory.
     #[cfg(test)]
     pub(super) fn byte_size(&self) -> usize {
         size_of::<Class>() + self.set.inner_bytes()

@@ -1,7 +1,7 @@
-//! From the tree of a pattern to its program.
+//! Compiles the syntax tree of a pattern to a program.
 //!
-//! Before: `parse`. After: `first`, `matcher`. Guarantees: each node is emitted once; what stands in a
-//! look-behind is emitted to be read backwards. Recursion is bounded by the checked depth.
+//! Each node is emitted once. The contents of a lookbehind are emitted in reverse. The parser has checked the depth,
+//! which bounds recursion.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ use super::property::Property;
 use super::{Flags, PatternError};
 use crate::text::Text;
 
-/// Classes that many places of a pattern share.
+/// A class that is stored once per pattern, however often it occurs.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Shared {
     Letter(u32),
@@ -30,16 +30,16 @@ enum Shared {
     Word(bool),
 }
 
-/// The program while it is made.
+/// A program under construction.
 pub(super) struct Emitter {
     pub(super) program: Program,
-    /// The flags here: groups may change some.
+    /// The flags in effect, which modifier groups can change.
     flags: Flags,
-    /// Whether the text is read towards its begin here.
+    /// Whether the current part matches backwards.
     pub(super) back: bool,
-    /// Where each group begins in the pattern, and its name.
+    /// The offset in the pattern and the name of each capturing group.
     groups: Vec<(u32, Option<Text>)>,
-    /// By class, flags that bear on it.
+    /// The index of each shared class, by class and case insensitivity.
     shared: BTreeMap<(Shared, bool), u32>,
 }
 
@@ -52,7 +52,7 @@ pub(super) fn emit(pattern: &Pattern<'_>, flags: Flags) -> Result<Program, Patte
     Ok(emitter.program)
 }
 
-/// The groups in the order of the text.
+/// The capturing groups in source order.
 #[derive(Default)]
 struct Groups(Vec<(u32, Option<Text>)>);
 
@@ -98,18 +98,18 @@ impl Emitter {
         }
     }
 
-    /// Adds an instruction; gives its place.
+    /// Appends an instruction and returns its index.
     pub(super) fn emit(&mut self, op: Op) -> u32 {
         self.program.ops.push(op);
         self.program.ops.len() as u32 - 1
     }
 
-    /// The place of the next instruction.
+    /// Returns the index of the next instruction.
     pub(super) fn here(&self) -> u32 {
         self.program.ops.len() as u32
     }
 
-    /// Lets an earlier jump lead here.
+    /// Patches an earlier jump to target the next instruction.
     pub(super) fn land(&mut self, jump: u32) {
         let here = self.here();
         match &mut self.program.ops[jump as usize] {
@@ -118,13 +118,13 @@ impl Emitter {
         }
     }
 
-    /// A new register.
+    /// Allocates a register.
     pub(super) fn register(&mut self) -> u32 {
         self.program.registers += 1;
         self.program.registers - 1
     }
 
-    /// The groups that begin in a part of the pattern.
+    /// Returns the range of the groups that start within a span.
     pub(super) fn groups_within(&self, span: oxc_span::Span) -> (u32, u32) {
         let before = |at: u32| self.groups.partition_point(|(start, _)| *start < at) as u32 + 1;
         (before(span.start), before(span.end))
@@ -264,7 +264,7 @@ impl Emitter {
         result
     }
 
-    /// What a term that is one character must be.
+    /// Returns the test for a term that matches exactly one character.
     pub(super) fn single(&mut self, term: &Term<'_>) -> Result<Option<Single>, PatternError> {
         Ok(Some(match term {
             Term::Character(character) => self.letter(character.value),
@@ -288,7 +288,7 @@ impl Emitter {
         }))
     }
 
-    /// A character, with those like it.
+    /// Returns the test for a character and its case variants.
     pub(super) fn letter(&mut self, character: u32) -> Single {
         if all_like(character, self.fold()).is_empty() {
             return Single::Exactly(character);
@@ -319,7 +319,7 @@ impl Emitter {
         self.program.classes.len() as u32 - 1
     }
 
-    /// The set of `\p{…}`.
+    /// Returns the set for `\p{…}`.
     pub(super) fn property(
         &self,
         escape: &oxc_regular_expression::ast::UnicodePropertyEscape<'_>,
@@ -327,13 +327,13 @@ impl Emitter {
         let value = escape.value.as_ref().map(|value| value.as_str());
         let property = Property::find(escape.name.as_str(), value);
         let property = property.ok_or_else(|| no_property(escape.span, &escape.name))?;
-        // The flag `v` folds first and negates then; `u` the other way round.
+        // The `v` flag folds case before it negates; `u` negates first.
         let late = self.flags.has(Flags::UNICODE_SETS) && escape.negative;
         let negated = escape.negative && !late;
         Ok(Set::Property { property, negated }.negated(late))
     }
 
-    /// A class that holds texts of more than one character: the longest first.
+    /// Emits a class that contains strings. Longer strings are tried first.
     fn class_with_texts(&mut self, class: &CharacterClass<'_>) -> Result<(), PatternError> {
         let (set, texts) = self.class_parts(class)?;
         let mut texts: Vec<Vec<u32>> = texts.into_iter().collect();
@@ -373,7 +373,7 @@ fn shared_escape(kind: CharacterClassEscapeKind) -> Shared {
     }
 }
 
-/// The set of `\d`, `\S`, …
+/// Returns the set for `\d`, `\S` and similar escapes.
 pub(super) fn escape_set(escape: &CharacterClassEscape) -> Set {
     match shared_escape(escape.kind) {
         Shared::Digits(negated) => Set::digits().negated(negated),
@@ -386,7 +386,10 @@ pub(super) fn escape_set(escape: &CharacterClassEscape) -> Set {
 pub(super) fn no_property(span: oxc_span::Span, name: &str) -> PatternError {
     PatternError {
         message: format!("the property `{name}` is not part of the language"),
-        hint: Some("properties of texts are not there: `\\p{Emoji}` finds each character".into()),
+        hint: Some(
+            "properties of strings are not supported; `\\p{Emoji}` matches single characters"
+                .into(),
+        ),
         range: (span.start, span.end),
     }
 }

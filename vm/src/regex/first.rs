@@ -1,11 +1,9 @@
-//! What a match can begin with, so that the search can skip places.
-//!
-//! Before: a finished program. After: `matcher`. Guarantees: never leaves out a place where a match
-//! can begin; what it cannot tell it says so (`None`).
+//! Computes the characters that can start a match, so that a search can skip other positions.
 
 use super::program::{Op, Program, Single};
 
-/// One bit for each ASCII unit that a match can begin with. Other units always can.
+/// Returns a bitmap of the ASCII units that can start a match, or `None` if any can or it is unknown. It may
+/// overestimate. Non-ASCII units are never skipped.
 pub(super) fn first(program: &Program) -> Option<u128> {
     let mut seen = vec![false; program.ops.len()];
     let mut open = vec![0u32];

@@ -1,8 +1,7 @@
-//! Which characters are the same without regard to case.
+//! Case-insensitive comparison, following ECMAScript's `Canonicalize`.
 //!
-//! Before: `class`, `matcher`. Guarantees: ECMAScript's `Canonicalize`: simple case folding where the
-//! pattern is read by code points, else upper case where that is one unit and does not lead from
-//! outside ASCII into it.
+//! Unicode mode uses simple case folding. Otherwise a character maps to its upper case, if that is a single unit and
+//! does not turn a non-ASCII character into an ASCII one.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -11,22 +10,22 @@ use icu_casemap::CaseMapper;
 
 use crate::text::unicode::upper_case;
 
-/// How the case of letters is disregarded.
+/// The case folding mode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fold {
-    /// It is not.
+    /// Case-sensitive.
     None,
-    /// By upper case, of units.
+    /// Upper-casing of UTF-16 units.
     Upper,
-    /// By simple case folding, of code points.
+    /// Simple case folding of code points.
     Simple,
 }
 
-/// From each character that has others like it to all of them, itself included.
+/// Maps each character that has case variants to all of them, including itself.
 type Alike = BTreeMap<u32, Vec<u32>>;
 
 static UPPER: LazyLock<Alike> = LazyLock::new(|| alike(0x10000, Fold::Upper));
-/// No letter above has a case.
+/// No character above this bound has case variants.
 static SIMPLE: LazyLock<Alike> = LazyLock::new(|| alike(0x1F000, Fold::Simple));
 
 fn alike(end: u32, fold: Fold) -> Alike {
@@ -39,7 +38,7 @@ fn alike(end: u32, fold: Fold) -> Alike {
     }
     let mut all = Alike::new();
     for (form, mut group) in by_form {
-        // A form may itself have another: then it is not one of its own group.
+        // A canonical form that itself maps to another character is not part of its group.
         if canonical(form, fold) == form {
             group.push(form);
         }
@@ -50,7 +49,7 @@ fn alike(end: u32, fold: Fold) -> Alike {
     all
 }
 
-/// The form under which characters are compared.
+/// Returns the canonical form of a character.
 pub(super) fn canonical(character: u32, fold: Fold) -> u32 {
     let Some(letter) = char::from_u32(character) else {
         return character;
@@ -75,7 +74,7 @@ pub(super) fn canonical(character: u32, fold: Fold) -> u32 {
     }
 }
 
-/// All characters like one, itself included; empty where there is no other.
+/// Returns the case variants of a character including itself, or an empty slice if it has none.
 pub(super) fn all_like(character: u32, fold: Fold) -> &'static [u32] {
     let table = match fold {
         Fold::None => return &[],

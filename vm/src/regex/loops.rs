@@ -1,7 +1,7 @@
-//! Repetition and the inside of classes, for the emitter.
+//! Emits quantifiers and the contents of character classes.
 //!
-//! Before: `emit`. Guarantees: a repetition is a loop whatever its counts, so that nesting them does
-//! not multiply the program; rounds that are empty end a loop, as the standard says.
+//! A counted repetition compiles to a loop and is never unrolled, so nesting does not multiply the program size. An
+//! empty iteration ends a loop, as the standard requires.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,7 @@ use super::emit::{Emitter, escape_set, no_property};
 use super::fold::{Fold, canonical};
 use super::program::{Loop, Op, Run, UNBOUNDED};
 
-/// Texts of other lengths than one character.
+/// The strings of a class whose length is not one character.
 type Texts = BTreeSet<Vec<u32>>;
 
 impl Emitter {
@@ -96,7 +96,7 @@ impl Emitter {
         Ok(())
     }
 
-    /// The characters of a class, and its texts.
+    /// Returns the characters and the strings of a class.
     pub(super) fn class_parts(
         &mut self,
         class: &CharacterClass<'_>,
@@ -185,7 +185,7 @@ fn folded(characters: Vec<u32>, fold: Fold) -> Vec<u32> {
     characters.into_iter().map(fold).collect()
 }
 
-/// Whether a term may match without taking a character. Where that is not known, it may.
+/// Returns whether a term may match the empty string. Returns true if unsure.
 fn may_be_empty(term: &Term<'_>) -> bool {
     let some_empty = |body: &Disjunction<'_>| {
         let mut alternatives = body.body.iter();

@@ -1,8 +1,7 @@
-//! The backtracking machine: runs a program over a text, counting steps and bytes.
+//! A metered backtracking matcher.
 //!
-//! Before: `builtins/regexp`. Guarantees: its stack is its own and charged before it grows; each
-//! instruction, each character of a run and each undone entry is a step, so that no pattern runs
-//! longer than its budget; what it uses depends on program, text and place alone.
+//! The backtracking stack is on the heap and is charged before it grows. Each instruction, each character of a run and
+//! each undone entry costs a step, so no pattern can exceed its budget. The cost is deterministic.
 
 use smallvec::SmallVec;
 
@@ -12,17 +11,17 @@ use super::program::{NOWHERE, Op, Program, Run, Single, UNBOUNDED};
 use super::units::{UnitsOf, next, previous};
 use crate::text::{Text, Units};
 
-/// Bytes of one entry of the stack.
+/// The size of a stack entry.
 const ENTRY_BYTES: usize = 16;
-/// Entries that the stack has room for at first; then it doubles.
+/// The initial capacity of the stack, which doubles when it is full.
 const ENTRIES_FIRST: usize = 64;
-/// Places that are skipped in one step.
+/// The number of skipped start positions that count as one step.
 const SKIPPED_A_STEP: usize = 8;
 
-/// What a search may use; what is left afterwards.
+/// The remaining resources of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Budget {
-    /// Steps of the machine.
+    /// Matcher steps.
     pub(crate) steps: u64,
     /// Bytes of memory.
     pub(crate) bytes: u64,
@@ -35,39 +34,39 @@ pub(crate) enum Exhausted {
     Bytes,
 }
 
-/// Begin and end of the match and of each group, `None` for a group that took no part.
+/// The start and end of the match and of each group. A group that did not participate is `None`.
 pub(crate) type Captures = SmallVec<[Option<(usize, usize)>; 4]>;
 
-/// What to undo or to try next.
+/// An entry of the backtracking stack.
 #[derive(Clone, Copy, Debug)]
 enum Entry {
-    /// Goes on there.
+    /// An alternative to try.
     Branch { op: u32, at: u32 },
-    /// A register gets its old value back.
+    /// A register value to restore.
     Restore { register: u32, old: u32 },
-    /// A run gives a character back, down to `floor`.
+    /// A greedy run that can give up characters, down to position `floor`.
     Shorten { op: u32, floor: u32, at: u32 },
 }
 
-/// Memory for more entries or registers than this is not kept for another turn.
+/// The largest stack or register capacity that is kept for another turn.
 const KEPT_MAX: usize = 4_096;
 
-/// Memory that the searches of one turn share: paid for once, when it grows.
+/// Memory that the searches of a turn share. It is charged only when it grows.
 #[derive(Debug, Default)]
 pub(crate) struct Scratch {
     registers: Vec<u32>,
     stack: Vec<Entry>,
-    /// Registers and entries that have been paid for.
+    /// The numbers of registers and entries that have been charged.
     paid: (usize, usize),
 }
 
 impl Scratch {
-    /// Whether it has no room that another turn could use.
+    /// Returns whether it has no allocations that another turn could reuse.
     pub(crate) fn has_no_room(&self) -> bool {
         self.stack.capacity() == 0 && self.registers.capacity() == 0
     }
 
-    /// The same memory for another turn, which pays for it again.
+    /// Prepares the memory for another turn, which is charged for it again.
     pub(crate) fn unpaid(self) -> Scratch {
         if self.stack.capacity().max(self.registers.capacity()) > KEPT_MAX {
             return Scratch::default();
@@ -79,16 +78,16 @@ impl Scratch {
     }
 }
 
-/// Where to search.
+/// The start of a search.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct From {
-    /// The first place.
+    /// The first position to try.
     pub(crate) place: usize,
-    /// Whether a match must begin there.
+    /// Whether the match must start exactly there.
     pub(crate) only_there: bool,
 }
 
-/// Searches for the first match at or behind a place, or at the place alone.
+/// Returns the first match at or after a position, or only at that position if the search is anchored.
 pub(crate) fn search(
     program: &Program,
     text: &Text,
@@ -110,14 +109,14 @@ fn run<U: UnitsOf>(
     budget: &mut Budget,
 ) -> Result<Option<Captures>, Exhausted> {
     let only_there = from.only_there;
-    // Places are 32 bits wide, and one value means none.
+    // Positions are 32 bits wide, and one value is reserved for "none".
     if units.count() >= NOWHERE as usize {
         return Err(Exhausted::Bytes);
     }
     let mut matcher = Matcher::new(program, units, scratch, budget)?;
     let by_code_points = matcher.by_code_points;
     let mut start = from.place;
-    // A place inside a pair means the character that it is part of.
+    // A position inside a surrogate pair moves to the start of the pair.
     if by_code_points
         && start < units.count()
         && let Some((character, begin)) = previous(units, start + 1, true)
@@ -221,7 +220,7 @@ impl<'m, U: UnitsOf> Matcher<'m, U> {
         self.push(Entry::Restore { register, old })
     }
 
-    /// The next place at which a match can begin, or the end of the text.
+    /// Returns the next position at which a match can start, or the end of the input.
     fn skip(&mut self, start: usize) -> Result<usize, Exhausted> {
         let Some(first) = self.program.first else {
             return Ok(start);
@@ -250,7 +249,7 @@ impl<'m, U: UnitsOf> Matcher<'m, U> {
             .collect()
     }
 
-    /// Runs the program from a place. Where it fails, the registers are as before.
+    /// Tries to match at a position. A failure leaves the registers unchanged.
     fn match_at(&mut self, start: usize) -> Result<bool, Exhausted> {
         self.scratch.stack.clear();
         self.set(0, start as u32)?;
@@ -274,7 +273,7 @@ impl<'m, U: UnitsOf> Matcher<'m, U> {
                     Some((op + 1, at))
                 }
                 Op::Match => {
-                    // What it found is copied.
+                    // Charge for copying the captures.
                     self.pay(u64::from(program.groups) / 4)?;
                     self.scratch.registers[1] = at as u32;
                     return Ok(true);
@@ -301,7 +300,7 @@ impl<'m, U: UnitsOf> Matcher<'m, U> {
         }
     }
 
-    /// Undoes up to the last choice, `None` where there is none left.
+    /// Backtracks to the last choice point. Returns `None` if there is none.
     fn fail(&mut self) -> Result<Option<(u32, usize)>, Exhausted> {
         while let Some(entry) = self.scratch.stack.pop() {
             match entry {
@@ -340,7 +339,7 @@ impl<'m, U: UnitsOf> Matcher<'m, U> {
         }
     }
 
-    /// The place behind a character, where it is one that may stand there.
+    /// Matches one character, and returns the position after it.
     #[inline]
     fn step(&mut self, single: Single, at: usize, back: bool) -> Result<Option<usize>, Exhausted> {
         let Some((character, to)) = self.character(at, back) else {
@@ -360,7 +359,7 @@ impl<'m, U: UnitsOf> Matcher<'m, U> {
         Ok(fits.then_some(to))
     }
 
-    /// How many characters of a run, from its begin on, are ASCII.
+    /// Fast path that counts the matching ASCII characters at the start of a run.
     fn ascii_run(&self, run: &Run, start: usize) -> u32 {
         let units = self.units.count();
         if run.back || start >= units {
@@ -436,7 +435,8 @@ impl<'m, U: UnitsOf> Matcher<'m, U> {
         }
     }
 
-    /// The place behind a repetition of what a group took; a group that took no part is empty.
+    /// Matches a backreference, and returns the position after it. A group that did not participate matches the empty
+    /// string.
     fn reference(
         &mut self,
         groups: &[u32],
@@ -553,7 +553,7 @@ impl<'m, U: UnitsOf> Matcher<'m, U> {
                     self.undo_to(height);
                     return Ok(None);
                 }
-                // What it set stays and is undone with the rest; its choices are settled.
+                // Lookarounds are atomic: drop their choice points, but keep the entries that restore registers.
                 let mut kept = height;
                 for entry in height..self.scratch.stack.len() {
                     if let Entry::Restore { .. } = self.scratch.stack[entry] {

@@ -1,9 +1,7 @@
-//! Regular expressions: from pattern and flags to a program, and its metered run over a text.
+//! The regular expression engine: ECMAScript 2024 patterns over UTF-16 units.
 //!
-//! Before: literals of the compiler, `RegExp(…)`. After: `builtins/regexp`, which keeps `lastIndex`
-//! and makes arrays of matches. Guarantees: ECMAScript 2024 over UTF-16 units; the same steps and
-//! bytes everywhere; no recursion by pattern beyond its checked depth, none by text; a pattern that
-//! is no pattern is an error, also where it comes from outside. Who counts is left to the caller.
+//! A search uses the same steps and bytes on every platform. Recursion is bounded by the checked depth of the pattern
+//! and does not depend on the input. `builtins::regexp` manages `lastIndex` and builds match arrays.
 
 mod class;
 mod emit;
@@ -26,32 +24,32 @@ use crate::text::Text;
 pub(crate) use matcher::{Budget, Captures, Exhausted, From, Scratch, search};
 pub(crate) use program::Program;
 
-/// Flags in the order in which `flags` shows them.
+/// The flags in the order of the `flags` property.
 const FLAGS: &[u8; 8] = b"dgimsuvy";
 
 /// The flags of a regular expression.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Flags(u8);
 
-/// Why a pattern is none.
+/// A syntax error in a pattern.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{message}")]
 pub struct PatternError {
-    /// What is wrong.
+    /// The problem.
     pub message: String,
-    /// What to do, where that is known.
+    /// A suggested fix.
     pub hint: Option<String>,
-    /// Where in the UTF-8 form of the pattern: first byte, and the byte behind the last.
+    /// The byte range in the UTF-8 form of the pattern, with an exclusive end.
     pub range: (u32, u32),
 }
 
-/// A regular expression as a value: immutable, with its program once somebody needed it.
+/// An immutable regular expression, compiled on first use.
 #[derive(Debug)]
 pub struct RegExpData {
     source: Text,
     flags: Flags,
     compiled: OnceLock<Result<Arc<Program>, PatternError>>,
-    /// The pattern as `source` shows it.
+    /// The value of the `source` property.
     shown: OnceLock<Text>,
 }
 
@@ -65,7 +63,7 @@ impl Flags {
     pub(crate) const UNICODE_SETS: Flags = Flags(1 << 6);
     pub(crate) const STICKY: Flags = Flags(1 << 7);
 
-    /// Reads flags; `None` where one is unknown or stands twice, or `u` and `v` stand together.
+    /// Parses flags. Returns `None` for an unknown or repeated flag, or for `u` combined with `v`.
     pub fn parse(text: &str) -> Option<Flags> {
         let mut flags = Flags::default();
         for byte in text.bytes() {
@@ -78,12 +76,12 @@ impl Flags {
         flags.is_possible().then_some(flags)
     }
 
-    /// From the byte that `bits` gave; `None` for one that it never gives.
+    /// Decodes the result of `bits`. Returns `None` for an invalid combination.
     pub(crate) fn from_bits(bits: u8) -> Option<Flags> {
         Some(Flags(bits)).filter(|flags| flags.is_possible())
     }
 
-    /// All flags in one byte.
+    /// Encodes the flags in one byte.
     pub(crate) fn bits(self) -> u8 {
         self.0
     }
@@ -92,12 +90,12 @@ impl Flags {
         !(self.has(Flags::UNICODE) && self.has(Flags::UNICODE_SETS))
     }
 
-    /// Whether a flag is set.
+    /// Returns whether a flag is set.
     pub(crate) fn has(self, flag: Flags) -> bool {
         self.0 & flag.0 != 0
     }
 
-    /// Whether the pattern is matched by code points rather than units.
+    /// Returns whether the pattern matches code points instead of UTF-16 units.
     pub(crate) fn by_code_points(self) -> bool {
         self.has(Flags::UNICODE) || self.has(Flags::UNICODE_SETS)
     }
@@ -134,7 +132,7 @@ impl Program {
 }
 
 impl RegExpData {
-    /// Not yet compiled.
+    /// Creates a regular expression without compiling it.
     pub fn new(source: Text, flags: Flags) -> RegExpData {
         RegExpData {
             source,
@@ -144,34 +142,34 @@ impl RegExpData {
         }
     }
 
-    /// The text of the pattern, as it was given.
+    /// Returns the pattern as it was given.
     pub fn source(&self) -> &Text {
         &self.source
     }
 
-    /// The pattern as it would stand in a literal.
+    /// Returns the pattern, escaped for use in a literal.
     pub fn shown(&self) -> &Text {
         self.shown.get_or_init(|| shown(&self.source))
     }
 
-    /// The expression as a literal.
+    /// Formats it as a literal.
     pub(crate) fn literal(&self) -> Text {
         let slash = Text::from("/");
         let flags = Text::from(self.flags.to_string());
         slash.concat(self.shown()).concat(&slash).concat(&flags)
     }
 
-    /// Its flags.
+    /// Returns its flags.
     pub fn flags(&self) -> Flags {
         self.flags
     }
 
-    /// What is wrong with the pattern, if anything is.
+    /// Returns the syntax error in the pattern, if any.
     pub fn error(&self) -> Option<&PatternError> {
         self.program().err()
     }
 
-    /// The program; made when first asked for.
+    /// Returns the program, compiling it on first use.
     pub(crate) fn program(&self) -> Result<&Arc<Program>, &PatternError> {
         let made = self
             .compiled
@@ -179,7 +177,7 @@ impl RegExpData {
         made.as_ref()
     }
 
-    /// Bytes that it may take with its program: part of its size as a value.
+    /// Returns an upper bound on its compiled size, which counts as its size as a value.
     pub(crate) fn byte_count(&self) -> u32 {
         (self.source.len() as u32)
             .saturating_mul(program::BYTES_PER_UNIT)
@@ -187,7 +185,7 @@ impl RegExpData {
     }
 }
 
-/// A pattern as it would stand in a literal: with slashes and ends of lines escaped.
+/// Escapes the slashes and line terminators in a pattern.
 fn shown(source: &Text) -> Text {
     if source.is_empty() {
         return Text::from("(?:)");
@@ -203,7 +201,7 @@ fn shown(source: &Text) -> Text {
             0x2029 => "\\u2029",
             _ => "",
         };
-        // A backslash that is there already serves the escape too.
+        // Reuse a preceding backslash.
         let escape = if is_escaped {
             escape.trim_start_matches('\\')
         } else {

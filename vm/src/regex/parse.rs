@@ -1,7 +1,7 @@
-//! From the text of a pattern to a tree, by the parser that also reads scripts.
+//! Parses a pattern with oxc.
 //!
-//! Before: `Program::compile`. After: `emit`. Guarantees: length and depth are checked before the
-//! parser runs, so that it cannot overflow the stack; lone surrogates of the pattern survive.
+//! Length and depth are checked first, so the parser cannot overflow the stack. Lone surrogates in the pattern are
+//! preserved.
 
 use oxc_allocator::Allocator;
 use oxc_diagnostics::OxcDiagnostic;
@@ -12,7 +12,7 @@ use super::{Flags, PatternError};
 use crate::limits::{PATTERN_DEPTH_MAX, PATTERN_UNITS_MAX};
 use crate::text::Text;
 
-/// What the parser's messages begin with; ours say it themselves.
+/// The prefix of the parser's messages. It is stripped because callers add their own.
 const PREFIX: &str = "Invalid regular expression: ";
 
 pub(super) fn parse<'a>(
@@ -57,7 +57,7 @@ fn pattern_error(error: &OxcDiagnostic) -> PatternError {
     }
 }
 
-/// The pattern as UTF-8, lone surrogates as escapes.
+/// Converts a pattern to UTF-8, writing lone surrogates as escapes.
 fn escaped(source: &Text, flags: Flags) -> Result<String, PatternError> {
     if let Some(ascii) = source.as_ascii() {
         return Ok(ascii.to_owned());
@@ -75,7 +75,7 @@ fn escaped(source: &Text, flags: Flags) -> Result<String, PatternError> {
             }
             Err(lone) => {
                 let escape = format!("u{:04X}", lone.unpaired_surrogate());
-                // Behind a backslash the surrogate stands for itself, as the escape does.
+                // An escaped surrogate matches itself, so the existing backslash can start the escape.
                 if !is_escaped {
                     pattern.push('\\');
                 }
@@ -87,7 +87,7 @@ fn escaped(source: &Text, flags: Flags) -> Result<String, PatternError> {
     Ok(pattern)
 }
 
-/// The name of a group as the script reads it: the parser leaves its escapes as they are written.
+/// Decodes the Unicode escapes in a group name, which the parser leaves as written.
 pub(super) fn group_name(written: &str) -> Text {
     let mut units: Vec<u16> = Vec::with_capacity(written.len());
     let mut rest = written;
@@ -115,7 +115,7 @@ pub(super) fn group_name(written: &str) -> Text {
     Text::from_units(&units)
 }
 
-/// `\c` takes a letter where the pattern is by code points; the parser takes more.
+/// Checks that `\c` is followed by a letter, as Unicode mode requires. The parser is more lenient.
 fn check_controls(pattern: &str) -> Result<(), PatternError> {
     let bytes = pattern.as_bytes();
     let mut at = 0;
@@ -125,7 +125,7 @@ fn check_controls(pattern: &str) -> Result<(), PatternError> {
         if is_control && !bytes.get(at + 2).is_some_and(u8::is_ascii_alphabetic) {
             return Err(PatternError {
                 message: "Invalid escape".to_owned(),
-                hint: Some("behind `\\c` a letter follows".to_owned()),
+                hint: Some("`\\c` must be followed by a letter".to_owned()),
                 range: (at as u32, at as u32 + 2),
             });
         }
@@ -134,7 +134,7 @@ fn check_controls(pattern: &str) -> Result<(), PatternError> {
     Ok(())
 }
 
-/// The parser and what follows it recurse over groups and nested classes.
+/// Bounds the nesting of groups and classes, over which the parser and the emitter recurse.
 fn check_depth(pattern: &str, flags: Flags) -> Result<(), PatternError> {
     let (mut groups, mut classes) = (0usize, 0usize);
     let mut is_escaped = false;

@@ -1,19 +1,18 @@
-//! What a pattern compiles to: instructions of a backtracking machine, and their tables.
+//! The compiled form of a pattern: instructions for the backtracking matcher, and their tables.
 //!
-//! Before: `emit`. After: `matcher`. Guarantees: size in proportion to the pattern (properties are
-//! looked up, not spelled out; counted repetition is a loop); registers are numbered at compile time.
+//! Its size is proportional to the pattern, because Unicode properties are looked up and counted repetitions are loops.
 
 use super::Flags;
 use super::class::Class;
 use crate::text::Text;
 
-/// No more bytes of program than this for each unit of the pattern, all tables counted.
+/// An upper bound on the program size per unit of the pattern, including all tables.
 pub(super) const BYTES_PER_UNIT: u32 = 192;
 
-/// A register that holds no place.
+/// The value of a register that holds no position.
 pub(super) const NOWHERE: u32 = u32::MAX;
 
-/// A repetition without upper bound.
+/// The maximum of an unbounded repetition.
 pub(super) const UNBOUNDED: u32 = u32::MAX;
 
 /// A compiled regular expression.
@@ -24,67 +23,80 @@ pub(crate) struct Program {
     pub(super) classes: Vec<Class>,
     pub(super) loops: Vec<Loop>,
     pub(super) runs: Vec<Run>,
-    /// Groups that a back reference may mean: more than one where alternatives share a name.
+    /// The groups of each backreference. There are several if alternatives share a group name.
     pub(super) references: Vec<Vec<u32>>,
-    /// How many registers there are; the first are begin and end of each group.
+    /// The number of registers. The first ones hold the start and end of each group.
     pub(super) registers: u32,
-    /// The groups, the whole match included.
+    /// The number of groups, including the whole match.
     pub(super) groups: u32,
-    /// Names and their groups, in the order of the text.
+    /// The group names with their groups, in source order.
     pub(super) names: Vec<(Text, Vec<u32>)>,
-    /// Which ASCII units a match can begin with, where that is known.
+    /// The ASCII units that can start a match, if known.
     pub(super) first: Option<u128>,
 }
 
-/// One instruction. `back` reads towards the begin, inside a look-behind.
+/// An instruction. `back` is set inside a lookbehind, which matches backwards.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Op {
-    /// One character.
-    One { single: Single, back: bool },
-    /// As many characters as there are, then fewer.
+    /// Matches one character.
+    One {
+        single: Single,
+        back: bool,
+    },
+    /// Matches a greedy repetition of one character.
     Run(u32),
-    /// Goes on elsewhere.
     Jump(u32),
-    /// Goes on behind; where that fails, elsewhere.
+    /// Continues with the next instruction, and backtracks to this target on failure.
     Try(u32),
-    /// Puts the place into a register.
+    /// Stores the position in a register.
     Save(u32),
     /// `^`
-    Begin { multiline: bool },
+    Begin {
+        multiline: bool,
+    },
     /// `$`
-    End { multiline: bool },
-    /// `\b`, or `\B`; `class` holds the characters of words.
-    Boundary { negated: bool, class: u32 },
+    End {
+        multiline: bool,
+    },
+    /// `\b` or `\B`. `class` holds the word characters.
+    Boundary {
+        negated: bool,
+        class: u32,
+    },
     /// `\1`, `\k<name>`
-    Reference { table: u32, back: bool, fold: bool },
-    /// Before the first round of a loop.
+    Reference {
+        table: u32,
+        back: bool,
+        fold: bool,
+    },
+    /// Resets the counter of a loop.
     LoopInit(u32),
-    /// Decides on another round; the next instruction begins it.
+    /// Chooses between another iteration and the exit.
     LoopEnter(u32),
-    /// Begins a round.
+    /// Starts an iteration.
     LoopRound(u32),
-    /// Ends a round.
+    /// Ends an iteration.
     LoopEnd(u32),
-    /// Begins what is looked at; `register` and the next hold where it began.
+    /// Starts a lookaround. `register` and its successor save the stack height and the position.
     Look {
         negative: bool,
         register: u32,
         after: u32,
     },
-    /// What was looked at is there.
-    LookEnd { negative: bool, register: u32 },
+    /// Ends a lookaround whose body has matched.
+    LookEnd {
+        negative: bool,
+        register: u32,
+    },
     /// The end of the pattern.
     Match,
 }
 
-/// What one character must be.
+/// A test for one character.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Single {
-    /// This one.
     Exactly(u32),
-    /// One of a class.
     Class(u32),
-    /// Any.
     Any,
 }
 
@@ -94,15 +106,15 @@ pub(super) struct Loop {
     pub(super) minimum: u32,
     pub(super) maximum: u32,
     pub(super) is_greedy: bool,
-    /// Where `LoopEnter` stands.
+    /// The index of its `LoopEnter`.
     pub(super) enter: u32,
-    /// Where to go on behind it.
+    /// The index of the instruction after the loop.
     pub(super) exit: u32,
-    /// Register of the rounds.
+    /// The register that counts iterations.
     pub(super) counter: u32,
-    /// Register of the place where the round began, where a round can be empty.
+    /// The register that holds the start position of the iteration, if an iteration can be empty.
     pub(super) place: Option<u32>,
-    /// The registers of the groups inside, forgotten in each round.
+    /// The range of the registers of nested groups, which each iteration resets.
     pub(super) inside: (u32, u32),
 }
 
@@ -116,12 +128,12 @@ pub(super) struct Run {
 }
 
 impl Program {
-    /// Names and their groups, in the order of the text.
+    /// Returns the group names with their groups, in source order.
     pub(crate) fn names(&self) -> &[(Text, Vec<u32>)] {
         &self.names
     }
 
-    /// Bytes that it takes, all tables counted.
+    /// Returns its size in memory, including all tables.
     #[cfg(test)]
     pub(super) fn byte_size(&self) -> usize {
         let each = |count: usize, bytes: usize| count * bytes;

@@ -1,7 +1,7 @@
 //! Unicode properties: `\p{L}`, `\p{Script=Greek}`, `\p{Emoji}`.
 //!
-//! Before: `emit`, with names that the parser accepted. After: `class`. Guarantees: tables of one
-//! Unicode version, looked up in place. Properties of texts (`RGI_Emoji`) are not there.
+//! They are looked up in the tables of one fixed Unicode version. Properties of strings, such as `RGI_Emoji`, are not
+//! supported.
 
 use icu_properties::props::{GeneralCategory, GeneralCategoryGroup, Script};
 use icu_properties::script::ScriptWithExtensions;
@@ -22,7 +22,7 @@ pub(super) enum Property {
 }
 
 impl Property {
-    /// The property of a name, with a value where it takes one.
+    /// Looks up a property by its name and optional value.
     pub(super) fn find(name: &str, value: Option<&str>) -> Option<Property> {
         let script = |value: &str| PropertyParser::<Script>::new().get_strict(value);
         match (name, value) {

@@ -1,8 +1,8 @@
-//! Tests of the engine itself: what it costs, what it refuses, and that nothing makes it panic.
+//! Tests of the engine's metering, limits and robustness.
 
 use super::*;
 
-/// A search with a budget; what it found and what is left.
+/// Runs a search, and returns the result and the remaining budget.
 fn searched(
     source: &str,
     flags: &str,
@@ -82,7 +82,7 @@ fn linear_patterns_take_linear_steps() {
         let (_, budget) = searched(source, "", &text, 1_000_000);
         assert!(1_000_000 - budget.steps < most, "{source}: {budget:?}");
     }
-    // A class that nothing fits is skipped over, several places a step.
+    // Positions that cannot start a match are skipped, several per step.
     let (_, budget) = searched("x", "", &"a".repeat(80_000), 1_000_000);
     assert!(1_000_000 - budget.steps < 11_000, "{budget:?}");
 }
@@ -107,7 +107,7 @@ fn patterns_that_are_too_deep_or_long_are_refused() {
         let flags = Flags::parse(flags).unwrap();
         assert!(Program::compile(&Text::from(source.as_str()), flags).is_err());
     }
-    // What only looks deep is none of it.
+    // Parentheses inside a class do not nest.
     let flat = format!("[{}]", "(".repeat(5_000));
     assert!(Program::compile(&Text::from(flat), Flags::default()).is_ok());
 }
@@ -157,7 +157,7 @@ fn flags_are_read_in_any_order_and_shown_in_one() {
     assert_eq!(Flags::from_bits(0b0110_0000), None);
 }
 
-/// Pieces that make patterns, valid ones and others.
+/// Fragments for building valid and invalid patterns.
 const PIECES: &[&str] = &[
     "a",
     "b",
@@ -230,7 +230,7 @@ fn random_patterns_never_panic_and_cost_the_same_each_time() {
             (found, steps - budget.steps)
         };
         let (found, used) = run(100_000);
-        // What it needed is enough, and a step less is not.
+        // The steps used are exactly the budget that the search needs.
         assert_eq!(
             run(used),
             (found.clone(), used),

@@ -1,12 +1,9 @@
-//! The text that is searched, in either of its forms.
-//!
-//! Before: `matcher`. Guarantees: reading a unit or a code point at a place, in both directions; a
-//! lone surrogate is a code point of its own.
+//! Reads units and code points from ASCII or UTF-16 input, in both directions. A lone surrogate counts as a code point.
 
-/// Units of a text.
+/// The UTF-16 units of a string.
 pub(super) trait UnitsOf: Copy {
     fn count(self) -> usize;
-    /// The unit at a place inside.
+    /// Returns the unit at a position, which must be in bounds.
     fn unit(self, at: usize) -> u32;
 }
 
@@ -42,7 +39,7 @@ fn is_low(unit: u32) -> bool {
     (0xDC00..0xE000).contains(&unit)
 }
 
-/// The character at a place and the place behind it, `None` at the end.
+/// Returns the character at a position and the position after it, or `None` at the end.
 #[inline]
 pub(super) fn next<U: UnitsOf>(units: U, at: usize, by_code_points: bool) -> Option<(u32, usize)> {
     if at >= units.count() {
@@ -55,7 +52,7 @@ pub(super) fn next<U: UnitsOf>(units: U, at: usize, by_code_points: bool) -> Opt
     Some((unit, at + 1))
 }
 
-/// The character before a place and the place of its begin, `None` at the begin of the text.
+/// Returns the character before a position and its start position, or `None` at the start.
 #[inline]
 pub(super) fn previous<U: UnitsOf>(
     units: U,

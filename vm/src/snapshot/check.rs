@@ -1,6 +1,5 @@
-//! Whether a program can have made a worker: its branches, waits, open blocks and values.
-//!
-//! Decoding comes before it, the machine after it, which then need not doubt what it finds.
+//! Validates the branches, waits, open blocks and values of a run against its program, so the interpreter can rely on
+//! them.
 
 use super::SnapshotError;
 use crate::commands::instruction::{Block, BlockIndex, BlockKind, Instruction};
@@ -18,13 +17,13 @@ const fn unfit(what: &'static str) -> SnapshotError {
     SnapshotError::Unfit(what)
 }
 
-/// Checks a worker against its program.
+/// Checks that a run is consistent with its program.
 pub(crate) fn check(worker: &Worker, program: &Program, limits: &Limits) -> Checked {
     let definition = program.definition(worker.definition);
-    let definition = definition.ok_or(unfit("it has no such definition"))?;
+    let definition = definition.ok_or(unfit("the worker definition is missing"))?;
     plain(&worker.config)?;
     if worker.branches.is_empty() {
-        return Err(unfit("it has no branch"));
+        return Err(unfit("the run has no branches"));
     }
     let mut state_bytes = 0;
     for (index, branch) in worker.branches.iter().enumerate() {
@@ -44,7 +43,7 @@ pub(crate) fn check(worker: &Worker, program: &Program, limits: &Limits) -> Chec
     Ok(())
 }
 
-/// A branch stands inside the branch that opened it, in the blocks around its instruction.
+/// Checks that a branch is nested in its parent, and that its open blocks are those that enclose its instruction.
 fn check_place(worker: &Worker, index: usize, definition: &WorkerDefinition) -> Checked {
     let branch = &worker.branches[index];
     let around = |branch: &Branch| {
@@ -60,7 +59,7 @@ fn check_place(worker: &Worker, index: usize, definition: &WorkerDefinition) -> 
         }
         _ => {
             return Err(unfit(
-                "its first branch stands in another, or another in none",
+                "the first branch has a parent, or a later branch has none",
             ));
         }
     }
@@ -72,26 +71,26 @@ fn check_place(worker: &Worker, index: usize, definition: &WorkerDefinition) -> 
         _ => !is_open,
     };
     if !may_be_open {
-        return Err(unfit("a branch waits for branches that are not there"));
+        return Err(unfit("a branch's wait does not match its child branches"));
     }
     let around = around(branch);
     if around.strip_prefix(outer.as_slice()) != Some(branch.frames.as_slice()) {
         return Err(unfit(
-            "its open blocks are not those around its instruction",
+            "a branch's open blocks do not enclose its instruction",
         ));
     }
     let first = branch.frames.first();
     let first = first.and_then(|block| definition.code.blocks.get(block.0 as usize));
     let is_branch = first.is_some_and(|block| block.kind.is_branch());
     if branch.parent.is_some() && !is_branch {
-        return Err(unfit("a branch has not begun as one"));
+        return Err(unfit("a child branch does not start with a branch block"));
     }
     Ok(())
 }
 
-/// Branches stand behind the one that opened them, those of one parallel in the order of the text.
+/// Checks that a branch follows its parent, and that siblings are in source order.
 fn check_siblings(worker: &Worker, index: usize, parent: usize, before: usize) -> Checked {
-    // The branches of several items have one block, and stand in the order of the items.
+    // The branches of a concurrent `forEach` share a block, and are ordered by item.
     let first = |at: usize| {
         let branch = &worker.branches[at];
         let item = match branch.stack.first() {
@@ -104,10 +103,10 @@ fn check_siblings(worker: &Worker, index: usize, parent: usize, before: usize) -
     while at != parent {
         match worker.branches[at].parent {
             Some(next) if next as usize == parent && first(at) >= first(index) => {
-                return Err(unfit("its branches are out of order"));
+                return Err(unfit("the branches are out of order"));
             }
             Some(next) if (next as usize) < at => at = next as usize,
-            _ => return Err(unfit("a branch does not stand behind its parent")),
+            _ => return Err(unfit("a branch does not follow its parent")),
         }
     }
     if matches!(
@@ -116,15 +115,15 @@ fn check_siblings(worker: &Worker, index: usize, parent: usize, before: usize) -
     ) {
         Ok(())
     } else {
-        Err(unfit("a branch stands in one that has opened none"))
+        Err(unfit("a branch's parent is not waiting for branches"))
     }
 }
 
-/// A branch stands where it can wait for what it waits for.
+/// Checks that a branch's wait matches its instruction.
 fn check_wait(worker: &Worker, branch: &Branch, definition: &WorkerDefinition) -> Checked {
     let at = branch.instruction as usize;
     let instruction = definition.code.instructions.get(at);
-    let instruction = instruction.ok_or(unfit("it stands outside the code"))?;
+    let instruction = instruction.ok_or(unfit("an instruction index is out of range"))?;
     let fits = match (worker.phase, instruction, &branch.wait) {
         (Phase::New, _, Wait::Ready) => branch.instruction == 0,
         (Phase::Ended, _, Wait::Ready)
@@ -173,11 +172,11 @@ fn check_wait(worker: &Worker, branch: &Branch, definition: &WorkerDefinition) -
     if fits && timer_is_known {
         Ok(())
     } else {
-        Err(unfit("it does not stand at a wait"))
+        Err(unfit("a branch's wait does not match its instruction"))
     }
 }
 
-/// Whether an instruction can wait for the reply to a call.
+/// Returns whether a pending call matches an instruction.
 fn fits_call(
     worker: &Worker,
     instruction: &Instruction,
@@ -198,7 +197,7 @@ fn fits_call(
         && (!call.rests || has_retry))
 }
 
-/// What a branch goes on with is plain.
+/// Checks that the value of a pending exit is plain data.
 fn check_leaving(leaving: &Leaving) -> Checked {
     match leaving {
         Leaving::Item(_, value) | Leaving::Complete(value) => plain(value),
@@ -207,12 +206,12 @@ fn check_leaving(leaving: &Leaving) -> Checked {
     }
 }
 
-/// What a reactive function knows is plain, and about sources that it has numbered.
+/// Checks that a reactive function stores plain data, and that its subscription numbers are valid.
 fn check_knowledge(knowledge: &Knowledge, worker: &Worker) -> Checked {
     let mut above = 0;
     for known in &knowledge.sources {
         if known.watch < above || known.watch >= worker.calls {
-            return Err(unfit("its sources are out of order"));
+            return Err(unfit("the reactive sources are out of order"));
         }
         above = known.watch + 1;
         plain(&known.source)?;
@@ -227,7 +226,7 @@ fn plain_said(said: &Said) -> Checked {
     plain(value)
 }
 
-/// Recorded undos stand in open sagas of their branch, with what the blocks between kept.
+/// Checks that each undo belongs to an open saga of its branch, and has the values of the blocks in between.
 fn check_undos(branch: &Branch, definition: &WorkerDefinition, state_bytes: &mut u64) -> Checked {
     let blocks = &definition.code.blocks;
     let kind = |block: &BlockIndex| blocks.get(block.0 as usize).map(|block| &block.kind);
@@ -240,26 +239,26 @@ fn check_undos(branch: &Branch, definition: &WorkerDefinition, state_bytes: &mut
         let is_its_own = kind(&undo.block) == Some(&BlockKind::Undo { saga: undo.saga });
         let start = blocks.get(undo.block.0 as usize).map(|block| block.start);
         let start = start.filter(|_| is_its_own);
-        let start = start.ok_or(unfit("an undo stands in another saga"))?;
+        let start = start.ok_or(unfit("an undo block belongs to another saga"))?;
         let around = definition.code.blocks_around(&definition.layout, start);
         let inside = around.iter().skip_while(|block| **block != undo.saga);
         let inside = inside.skip(1).take_while(|block| **block != undo.block);
         if !inside.eq(undo.frames.iter()) {
-            return Err(unfit("an undo has other blocks around it"));
+            return Err(unfit("an undo's blocks do not match the program"));
         }
         let values = undo.values(&branch.undos[..index]);
-        let values = values.ok_or(unfit("an undo refers to a value that is not there"))?;
+        let values = values.ok_or(unfit("an undo refers to a missing value"))?;
         check_values(&undo.frames, &values, blocks, &mut 0)?;
         total += Undo::own_bytes(&undo.frames, &undo.stack);
         if undo.total_bytes != total {
-            return Err(unfit("an undo has another size"));
+            return Err(unfit("an undo's recorded size is wrong"));
         }
     }
     *state_bytes += total;
     Ok(())
 }
 
-/// The values on a stack are those that the open blocks keep.
+/// Checks that the values on a stack match the open blocks.
 fn check_values(
     frames: &[BlockIndex],
     stack: &[Slot],
@@ -272,7 +271,7 @@ fn check_values(
         .map(|block| &block.kind);
     let kinds: Vec<&BlockKind> = kinds.filter(|kind| kind.handle().is_some()).collect();
     if kinds.len() != stack.len() {
-        return Err(unfit("its stack has another height"));
+        return Err(unfit("the stack height does not match the open blocks"));
     }
     for (kind, slot) in kinds.into_iter().zip(stack) {
         check_value(kind, slot, state_bytes)?;
@@ -286,7 +285,7 @@ fn check_value(kind: &BlockKind, slot: &Slot, state_bytes: &mut u64) -> Checked 
         (BlockKind::State { .. }, Slot::State(value)) => plain(value),
         (BlockKind::Each { .. }, Slot::Items { items, at }) => match item_of(items, *at) {
             Some(_) => plain(items),
-            None => Err(unfit("a loop has come to an item that is not there")),
+            None => Err(unfit("a loop index is out of range")),
         },
         (
             BlockKind::Message { .. },
@@ -303,7 +302,7 @@ fn check_value(kind: &BlockKind, slot: &Slot, state_bytes: &mut u64) -> Checked 
         }
         (BlockKind::Items { .. }, Slot::Results { items, next }) => {
             if *next as usize > items.len() {
-                return Err(unfit("items have begun that are not there"));
+                return Err(unfit("a concurrent loop index is out of range"));
             }
             items.iter().try_for_each(plain)
         }
@@ -318,15 +317,17 @@ fn check_value(kind: &BlockKind, slot: &Slot, state_bytes: &mut u64) -> Checked 
         ) => end.as_ref().map_or(Ok(()), plain),
         (BlockKind::Child { .. }, Slot::Child(Data::Address(_)))
         | (BlockKind::Attempt { .. }, Slot::Attempt { .. }) => Ok(()),
-        _ => Err(unfit("a value on its stack is of another kind")),
+        _ => Err(unfit("a stack value does not match its block")),
     }
 }
 
-/// Values that a worker keeps hold no functions and no unresolved addresses.
+/// Checks that a value contains no functions and no symbolic addresses.
 fn plain(value: &Data) -> Checked {
     let shape = value.shape();
     if shape.has_function || shape.has_symbolic {
-        return Err(unfit("a value holds a function or an unresolved address"));
+        return Err(unfit(
+            "a value contains a function or an unresolved address",
+        ));
     }
     Ok(())
 }

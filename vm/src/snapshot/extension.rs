@@ -38,7 +38,7 @@ impl<'a> Extension<'a> {
         self.cancelled.is_empty() && self.undo_keys.is_empty() && self.sagas.is_none()
     }
 
-    /// Moves its parts back into the branches. None if it names a branch that does not exist.
+    /// Moves its contents back into the branches. Returns `None` if it refers to a missing branch.
     pub(crate) fn restore(&mut self, branches: &mut [Branch]) -> Option<()> {
         for (index, cancelled) in self.cancelled.drain(..) {
             branches.get_mut(index as usize)?.cancelled = cancelled;

@@ -1,8 +1,6 @@
-//! Snapshots: a worker as bytes, and back.
+//! Snapshots: the versioned encoding in which the host stores a run between turns.
 //!
-//! A host stores them between turns. The format has a version. Reading is bounded and checks the worker
-//! against its program (`check`), so that no bytes make the machine meet a block that is not open or a
-//! value of the wrong kind.
+//! Decoding is bounded and validates the run against its program, so corrupt bytes never reach the interpreter.
 
 mod check;
 mod extension;
@@ -19,45 +17,45 @@ use crate::worker::Asked;
 use crate::worker::{Branch, Identity, Phase, Worker};
 use serde::{Deserialize, Serialize};
 
-/// The first byte of a snapshot.
+/// The first byte of a snapshot in the base format.
 pub const SNAPSHOT_VERSION: u8 = 2;
 
-/// The first byte of a snapshot that says behind everything else what the branches have asked of services.
+/// The base format, followed by the request trackers of the branches.
 const WITH_REQUESTS: u8 = 3;
 
-/// The same, of a worker that has taken another program. Behind that it says under which numbers services know its places.
+/// `WITH_REQUESTS`, followed by the step ids of a migrated run.
 const WITH_PLACES: u8 = 4;
 
-/// The same, followed by an [`Extension`].
+/// `WITH_STEP_IDS`, followed by an [`Extension`].
 const WITH_EXTENSION: u8 = 5;
 
-/// Why bytes are not a worker of a program.
+/// The reason why a snapshot is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotError {
-    /// Made by another version.
+    /// It has an unsupported format version.
     #[error("the snapshot has format {found}, this version reads format {SNAPSHOT_VERSION}")]
     Version {
-        /// The first byte.
+        /// The version found.
         found: u8,
     },
-    /// Not an encoding of a worker.
-    #[error("the snapshot cannot be decoded: {0}")]
+    /// Its encoding is invalid.
+    #[error("cannot decode the snapshot: {0}")]
     Malformed(String),
-    /// A worker of another program.
+    /// It belongs to another program.
     #[error("the snapshot belongs to program {0}")]
     OtherProgram(ProgramHash),
-    /// A worker that its program cannot have made.
-    #[error("the worker does not fit its program: {0}")]
+    /// It is inconsistent with its program.
+    #[error("the snapshot does not match its program: {0}")]
     Unfit(&'static str),
-    /// More than the limits allow.
-    #[error("the worker has {0}")]
+    /// Its state exceeds the size limit.
+    #[error("the snapshot is too large: {0}")]
     TooLarge(String),
 }
 
-/// Most workers take less: a vector that grew to it from nothing would be moved five times.
+/// The initial buffer size. Most snapshots fit, which saves about five reallocations.
 const USUAL_BYTES: usize = 256;
 
-/// A worker as it is written, without a copy of it, and read.
+/// The base format. It borrows from the run when encoding.
 #[derive(Serialize, Deserialize)]
 struct Stored<'a> {
     program: ProgramHash,
@@ -74,7 +72,7 @@ struct Stored<'a> {
 }
 
 impl Worker {
-    /// Its bytes. They name the program that it belongs to.
+    /// Encodes the run, together with the hash of its program.
     pub fn encode(&self, program: &Program) -> Vec<u8> {
         let stored = Stored {
             program: program.hash(),
@@ -106,17 +104,17 @@ impl Worker {
             WITH_REQUESTS => postcard::to_extend(&asked, bytes),
             _ => Ok(bytes),
         });
-        encoded.expect("a worker holds only what can be encoded")
+        encoded.expect("a run is always encodable")
     }
 
-    /// Reads a worker of a program and checks that the program can have made it.
+    /// Decodes a run and validates it against its program.
     pub fn decode(
         bytes: &[u8],
         program: &Program,
         limits: &Limits,
     ) -> Result<Worker, SnapshotError> {
         let Some((version, content)) = bytes.split_first() else {
-            return Err(SnapshotError::Malformed("there are no bytes".to_owned()));
+            return Err(SnapshotError::Malformed("the input is empty".to_owned()));
         };
         if !matches!(*version, SNAPSHOT_VERSION..=WITH_EXTENSION) {
             return Err(SnapshotError::Version { found: *version });
@@ -137,7 +135,7 @@ impl Worker {
         }
         if !rest.is_empty() {
             return Err(SnapshotError::Malformed(
-                "there are bytes behind it".to_owned(),
+                "unexpected trailing bytes".to_owned(),
             ));
         }
         if stored.program != program.hash() {
@@ -146,12 +144,14 @@ impl Worker {
         let mut worker = restore(stored);
         worker.places = places;
         if *version != SNAPSHOT_VERSION && asked.len() != worker.branches.len() {
-            return Err(SnapshotError::Unfit("it has asked with other branches"));
+            return Err(SnapshotError::Unfit(
+                "the request trackers do not match the branches",
+            ));
         }
         for (branch, asked) in worker.branches.iter_mut().zip(asked) {
             branch.asked = asked;
         }
-        let unfit = SnapshotError::Unfit("its extension is for other branches");
+        let unfit = SnapshotError::Unfit("the extension refers to a missing branch");
         extension.restore(&mut worker.branches).ok_or(unfit)?;
         worker.sagas = extension.sagas.map(|sagas| Box::new(sagas.into_owned()));
         check::check(&worker, program, limits)?;

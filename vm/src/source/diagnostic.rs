@@ -1,70 +1,69 @@
-//! What the compiler and the build stage have to say about a script.
+//! Errors and warnings about a script, from the compiler and the build stage.
 //!
-//! Before: parser, compiler, build stage, lints. After: `check`, `deploy`, editors.
-//! Guarantees: each has a stable code, a place, and where possible a hint that shows what to write;
-//! rendering is plain text (or with ANSI colours) with the source line underlined.
+//! Each has a stable code, a span and usually a hint. They render as plain or coloured text with the source line
+//! underlined.
 
 use annotate_snippets::{Annotation, AnnotationKind, Level, Renderer, Snippet};
 
 use crate::codes::ErrorCode;
 use crate::source::{Lookup, Position, Source, Span};
 
-/// Whether a diagnostic stops a deploy.
+/// The severity of a diagnostic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Severity {
-    /// Nothing is deployed.
+    /// The script cannot be deployed.
     Error,
-    /// A lint: the script runs.
+    /// A lint. The script can be deployed.
     Warning,
 }
 
-/// One thing that is wrong, or could be better, in a script.
+/// An error or warning about a script.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Diagnostic {
-    /// Whether it stops a deploy.
+    /// Its severity.
     pub severity: Severity,
     /// Stable code.
     pub code: ErrorCode,
-    /// What is wrong, in one line.
+    /// A one-line description of the problem.
     pub message: String,
-    /// The place in the text.
+    /// The source range that it points at.
     pub span: Span,
-    /// What stands there, said at the underline; may be empty.
+    /// The text next to the underline. May be empty.
     pub label: String,
-    /// Other places that matter, each with what it has to do with this.
+    /// Other relevant ranges, with their labels.
     pub related: Vec<(Span, String)>,
-    /// Why, where it needs saying.
+    /// Additional explanations.
     pub notes: Vec<String>,
-    /// What to write instead.
+    /// Advice on how to fix the problem.
     pub hint: Option<String>,
-    /// A change of the text that does so.
+    /// An automatic fix.
     pub fix: Option<Fix>,
-    /// What a fix can be made from.
+    /// Context from which a fix can be derived.
     pub repair: Option<Repair>,
 }
 
-/// What a diagnostic knows that its text does not show.
+/// Context for deriving a fix that the source text alone does not provide.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Repair {
-    /// The wait whose message a shorthand stands for.
+    /// The wait whose message a handle shorthand refers to.
     Message(Span),
-    /// Which element of a list is no command.
+    /// The index of the list element that is not a command.
     Element(usize),
-    /// The function that returned none.
+    /// The function that did not return a command.
     Body(Span),
 }
 
-/// A change of the text after which what was said is no longer so.
+/// A source edit that resolves a diagnostic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fix {
-    /// What it does, in a few words.
+    /// A short description.
     pub title: String,
-    /// Places and what stands there instead, in order, none in another.
+    /// Ranges and their replacements, sorted and not overlapping.
     pub edits: Vec<(Span, String)>,
 }
 
 impl Fix {
-    /// A change of one place or several.
+    /// Creates a fix from edits in any order.
     pub fn new(title: impl Into<String>, mut edits: Vec<(Span, String)>) -> Fix {
         edits.sort();
         Fix {
@@ -75,7 +74,7 @@ impl Fix {
 }
 
 impl Diagnostic {
-    /// An error at a place.
+    /// Creates an error.
     pub fn error(code: ErrorCode, span: Span, message: impl Into<String>) -> Diagnostic {
         Diagnostic {
             severity: Severity::Error,
@@ -91,7 +90,7 @@ impl Diagnostic {
         }
     }
 
-    /// A lint at a place.
+    /// Creates a warning.
     pub fn lint(code: ErrorCode, span: Span, message: impl Into<String>) -> Diagnostic {
         Diagnostic {
             severity: Severity::Warning,
@@ -99,43 +98,43 @@ impl Diagnostic {
         }
     }
 
-    /// Says what stands at the place.
+    /// Sets the text next to the underline.
     pub fn with_label(mut self, label: impl Into<String>) -> Diagnostic {
         self.label = label.into();
         self
     }
 
-    /// Shows what to write instead.
+    /// Sets the hint.
     pub fn with_hint(mut self, hint: impl Into<String>) -> Diagnostic {
         self.hint = Some(hint.into());
         self
     }
 
-    /// Carries a change of the text.
+    /// Sets the automatic fix.
     pub fn with_fix(mut self, fix: Fix) -> Diagnostic {
         self.fix = Some(fix);
         self
     }
 
-    /// Says what a fix can be made from.
+    /// Sets the context for deriving a fix.
     pub fn with_repair(mut self, repair: Repair) -> Diagnostic {
         self.repair = Some(repair);
         self
     }
 
-    /// Says why.
+    /// Adds a note.
     pub fn with_note(mut self, note: impl Into<String>) -> Diagnostic {
         self.notes.push(note.into());
         self
     }
 
-    /// Points at another place that matters.
+    /// Adds a related range.
     pub fn with_related(mut self, span: Span, label: impl Into<String>) -> Diagnostic {
         self.related.push((span, label.into()));
         self
     }
 
-    /// Changes every place that it names.
+    /// Applies a function to its span, its related spans and the spans of its fix.
     pub fn each_span(&mut self, change: impl Fn(&mut Span)) {
         change(&mut self.span);
         self.related.iter_mut().for_each(|(span, _)| change(span));
@@ -143,7 +142,7 @@ impl Diagnostic {
         edits.for_each(|(span, _)| change(span));
     }
 
-    /// Line and column where it begins, in its file.
+    /// Returns the line and column of its start.
     pub fn position(&self, sources: &impl Lookup) -> Position {
         let found = sources.around(self.span.start);
         found.map_or(Position { line: 1, column: 1 }, |(source, base)| {
@@ -151,7 +150,7 @@ impl Diagnostic {
         })
     }
 
-    /// The diagnostic as text with the source line underlined; places in other files stand below.
+    /// Renders it with the source line underlined. Ranges in other files follow below.
     pub fn render(&self, sources: &impl Lookup, colours: bool) -> String {
         let mut marks: Vec<Mark<'_>> = Vec::new();
         let related = self.related.iter();
@@ -199,14 +198,14 @@ impl Diagnostic {
     }
 }
 
-/// What is pointed at in one file.
+/// The annotations in one file.
 struct Mark<'s> {
     source: &'s Source,
     base: u32,
     annotations: Vec<Annotation<'s>>,
 }
 
-/// A span as a range of its file's text; what lies outside is cut.
+/// Converts a span to a byte range of its file, clamped to the text.
 fn range(source: &Source, base: u32, span: Span) -> std::ops::Range<usize> {
     let boundary = |offset: u32| {
         let mut at = (offset.saturating_sub(base) as usize).min(source.text.len());

@@ -1,19 +1,18 @@
-//! Script sources and places in them.
+//! Source files and positions in them.
 //!
-//! Before: the text that a user deploys. After: the parser, diagnostics, script stacks.
-//! Guarantees: line and column are 1-based; a column counts characters, not bytes. The files of a program
-//! lie behind one another in one space of offsets, so that a span says by itself which file it is in.
+//! Lines and columns start at 1, and columns count characters. All files of a program share one offset space, so a span
+//! also identifies its file.
 
 pub mod diagnostic;
 
 use serde::{Deserialize, Serialize};
 
-/// One script file: its name as the user knows it, and its text.
+/// A script file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Source {
-    /// For example `transfer.js`. Its ending says whether types are erased (`.ts`).
+    /// The file name, such as `transfer.js`. Its extension determines whether it is TypeScript.
     pub name: String,
-    /// The whole text, UTF-8.
+    /// The contents.
     pub text: String,
 }
 
@@ -22,11 +21,11 @@ pub struct Source {
 pub struct Span {
     /// Offset of the first byte.
     pub start: u32,
-    /// Offset behind the last byte.
+    /// Offset after the last byte.
     pub end: u32,
 }
 
-/// A place as people write it.
+/// A line and column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Position {
     /// 1-based.
@@ -36,13 +35,13 @@ pub struct Position {
 }
 
 impl Span {
-    /// A span from byte offsets.
+    /// Creates a span from byte offsets.
     pub fn new(start: u32, end: u32) -> Self {
         Span { start, end }
     }
 
-    /// The characters that these bytes are of, one at least unless the text ends there. Parsers say where a
-    /// regular expression is wrong in bytes, which may be in the middle of a character.
+    /// Creates a span that is widened to character boundaries and covers at least one character, except at the end of
+    /// the text. The regular expression parser can report offsets inside a character.
     pub fn of_characters(text: &str, start: u32, end: u32) -> Span {
         let start = text.floor_char_boundary(start as usize);
         let first = text[start..].chars().next().map_or(0, char::len_utf8);
@@ -50,7 +49,7 @@ impl Span {
         Span::new(start as u32, end as u32)
     }
 
-    /// The same place of a file that begins at an offset.
+    /// Adds the base offset of a file.
     pub fn shifted(self, base: u32) -> Span {
         Span::new(self.start + base, self.end + base)
     }
@@ -63,7 +62,7 @@ impl From<oxc_span::Span> for Span {
 }
 
 impl Source {
-    /// A source from its name and text.
+    /// Creates a source from its name and text.
     pub fn new(name: impl Into<String>, text: impl Into<String>) -> Self {
         Source {
             name: name.into(),
@@ -71,7 +70,7 @@ impl Source {
         }
     }
 
-    /// Line and column of a byte offset; an offset behind the end is the end.
+    /// Returns the line and column of a byte offset, which is clamped to the text.
     pub fn position(&self, offset: u32) -> Position {
         let mut end = (offset as usize).min(self.text.len());
         while !self.text.is_char_boundary(end) {
@@ -85,14 +84,14 @@ impl Source {
         }
     }
 
-    /// The text of a span, empty when the span is not one of this source.
+    /// Returns the text of a span, or an empty string if the span is out of range.
     pub fn slice(&self, span: Span) -> &str {
         self.text
             .get(span.start as usize..span.end as usize)
             .unwrap_or("")
     }
 
-    /// The file name without folders and without `.js` or `.ts`.
+    /// Returns the file name without its directory and script extension.
     pub fn stem(&self) -> &str {
         let file = self.name.rsplit(['/', '\\']).next().unwrap_or(&self.name);
         [".js", ".mjs", ".ts", ".mts"]
@@ -101,20 +100,20 @@ impl Source {
             .unwrap_or(file)
     }
 
-    /// Whether the name says that the text is TypeScript.
+    /// Returns whether the file has a TypeScript extension.
     pub fn is_typescript(&self) -> bool {
         self.name.ends_with(".ts") || self.name.ends_with(".mts")
     }
 }
 
-/// The scripts of one program: the entry first, then what it imports. A file begins one byte behind the end
-/// of the one before, so that the end of a file is not the start of the next.
+/// The files of a program: the entry module, then its imports. Files are one offset apart, so the end of one differs
+/// from the start of the next.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Sources(Vec<Source>);
 
 impl Sources {
-    /// Adds a file; gives the offset at which it begins.
+    /// Adds a file and returns its base offset.
     pub fn add(&mut self, source: Source) -> u32 {
         let base = self.begins(self.0.len());
         self.0.push(source);
@@ -126,33 +125,33 @@ impl Sources {
         before.fold(0, u32::saturating_add)
     }
 
-    /// The files, the entry first.
+    /// Iterates over the files, the entry module first.
     pub fn iter(&self) -> impl Iterator<Item = &Source> {
         self.0.iter()
     }
 
-    /// How many files there are.
+    /// Returns the number of files.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether there is no file.
+    /// Returns whether there are no files.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The file by its number, with the offset at which it begins.
+    /// Returns the file at an index, with its base offset.
     pub fn file(&self, index: usize) -> Option<(&Source, u32)> {
         self.0.get(index).map(|source| (source, self.begins(index)))
     }
 
-    /// The file, line and column of an offset; nothing where there is no file.
+    /// Returns the file, line and column of an offset, or `None` if there are no files.
     pub fn locate(&self, offset: u32) -> Option<(&Source, Position)> {
         let (source, base) = self.around(offset)?;
         Some((source, source.position(offset - base)))
     }
 
-    /// The text of a span, empty when the span is not one of these files.
+    /// Returns the text of a span, or an empty string if the span is not within one file.
     pub fn slice(&self, span: Span) -> &str {
         let Some((source, base)) = self.around(span.start) else {
             return "";
@@ -161,7 +160,7 @@ impl Sources {
         source.slice(Span::new(span.start - base, end))
     }
 
-    /// Names the files anew, in their order.
+    /// Renames each file.
     pub fn rename(&mut self, name: impl Fn(&str) -> String) {
         for source in &mut self.0 {
             source.name = name(&source.name);
@@ -169,9 +168,9 @@ impl Sources {
     }
 }
 
-/// Where spans are looked up: in one file, or in all of a program.
+/// Maps offsets to files.
 pub trait Lookup {
-    /// The file that holds an offset, with the offset at which it begins; behind the end, the last file.
+    /// Returns the file that contains an offset, with its base offset. An offset past the end maps to the last file.
     fn around(&self, offset: u32) -> Option<(&Source, u32)>;
 }
 
@@ -200,7 +199,7 @@ impl From<Source> for Sources {
     }
 }
 
-/// How much of the space of offsets a file takes.
+/// Returns the number of offsets that a file occupies.
 fn extent(source: &Source) -> u32 {
     (source.text.len() as u32).saturating_add(1)
 }
@@ -228,7 +227,7 @@ mod tests {
         assert_eq!(
             sources.slice(Span::new(2, 12)),
             "",
-            "no span is in two files"
+            "a span cannot cover two files"
         );
         assert_eq!(sources.file(2).map(|(_, base)| base), Some(5));
         assert_eq!(sources.file(3), None);

@@ -1,15 +1,15 @@
-//! Dates as ECMAScript has them: their arithmetic (`MakeDay`, `MakeTime`, `TimeClip`) and their texts.
+//! ECMAScript date arithmetic (`MakeDay`, `MakeTime`, `TimeClip`) and formatting.
 //!
-//! Before: `Date`, `String(date)`, JSON. Guarantees: whole numbers only; NaN for whatever is outside 100 million days
-//! around 1970; texts in UTC.
+//! Times are integer milliseconds, or NaN if they are more than 100 million days from 1970. The time zone is always
+//! UTC.
 
 use super::Text;
 use super::number::to_integer;
 
-/// Milliseconds of a day.
+/// Milliseconds per day.
 pub(crate) const DAY_MS: f64 = 86_400_000.0;
 
-/// A time taken apart.
+/// The calendar fields of a time.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Parts {
     pub(crate) year: f64,
@@ -26,7 +26,7 @@ pub(crate) struct Parts {
 }
 
 impl Parts {
-    /// Takes a valid time apart; `None` for NaN.
+    /// Splits a time into its fields. Returns `None` for NaN.
     pub(crate) fn of(time: f64) -> Option<Parts> {
         if time.is_nan() {
             return None;
@@ -46,7 +46,7 @@ impl Parts {
         })
     }
 
-    /// The time of the parts.
+    /// Combines the fields into a time.
     pub(crate) fn time(&self) -> f64 {
         time_clip(make_date(
             make_day(self.year, self.month, self.day),
@@ -55,7 +55,7 @@ impl Parts {
     }
 }
 
-/// Days since 1970 of a year, month (from 0) and day (from 1); months and days may lie outside.
+/// `MakeDay`: returns the days since 1970. Months count from 0 and days from 1; both may overflow.
 pub(crate) fn make_day(year: f64, month: f64, day: f64) -> f64 {
     if !(year.is_finite() && month.is_finite() && day.is_finite()) {
         return f64::NAN;
@@ -69,9 +69,9 @@ pub(crate) fn make_day(year: f64, month: f64, day: f64) -> f64 {
     first_of_month(years as i64, month as i64) as f64 + day - 1.0
 }
 
-/// Days since 1970 of the first day of a month (from 0), in the Gregorian calendar.
+/// Returns the days from 1970 to the first day of a month (from 0) in the Gregorian calendar.
 fn first_of_month(year: i64, month: i64) -> i64 {
-    // Years that begin in March put the leap day at their end.
+    // Starting the year in March puts the leap day at its end.
     let year = if month < 2 { year - 1 } else { year };
     let month_from_march = (month + 10) % 12;
     let era = year.div_euclid(400);
@@ -81,7 +81,7 @@ fn first_of_month(year: i64, month: i64) -> i64 {
     era * 146_097 + day_of_era - 719_468
 }
 
-/// Milliseconds in a day.
+/// `MakeTime`: returns the milliseconds since midnight.
 pub(crate) fn make_time(hour: f64, minute: f64, second: f64, millisecond: f64) -> f64 {
     let all = [hour, minute, second, millisecond];
     if !all.iter().all(|part| part.is_finite()) {
@@ -93,13 +93,13 @@ pub(crate) fn make_time(hour: f64, minute: f64, second: f64, millisecond: f64) -
         + to_integer(millisecond)
 }
 
-/// A time from days and milliseconds in the day.
+/// `MakeDate`: combines days and milliseconds since midnight.
 pub(crate) fn make_date(day: f64, in_day: f64) -> f64 {
     let time = day * DAY_MS + in_day;
     if time.is_finite() { time } else { f64::NAN }
 }
 
-/// NaN for a time outside the range, else a whole number.
+/// `TimeClip`: truncates a time to an integer, or returns NaN if it is out of range.
 pub(crate) fn time_clip(time: f64) -> f64 {
     if !time.is_finite() || time.abs() > 8.64e15 {
         return f64::NAN;
@@ -107,7 +107,7 @@ pub(crate) fn time_clip(time: f64) -> f64 {
     to_integer(time)
 }
 
-/// A time as ISO text (`Date.prototype.toISOString`), `None` for an invalid time.
+/// Formats a time like `Date.prototype.toISOString`. Returns `None` for an invalid time.
 pub(crate) fn iso_time(time_ms: f64) -> Option<String> {
     if time_ms.is_nan() || time_ms.abs() > 8.64e15 {
         return None;
@@ -130,8 +130,8 @@ pub(crate) fn iso_time(time_ms: f64) -> Option<String> {
     ))
 }
 
-/// Year, month (1 to 12) and day of a count of days since 1970-01-01, in the Gregorian calendar
-/// (Howard Hinnant, "chrono-compatible low-level date algorithms").
+/// Converts days since 1970-01-01 to a Gregorian year, month (1 to 12) and day. See Howard Hinnant, "chrono-compatible
+/// low-level date algorithms".
 pub(crate) fn civil_date(days: i64) -> (i64, u32, u32) {
     let shifted = days + 719_468;
     let era = shifted.div_euclid(146_097);
@@ -181,23 +181,23 @@ fn clock(parts: &Parts) -> String {
     )
 }
 
-/// The day: `Wed Nov 25 2026`.
+/// Formats the date, as in `Wed Nov 25 2026`.
 pub(crate) fn date(parts: &Parts) -> String {
     let (weekday, month, year) = (weekday(parts), month(parts), year(parts));
     format!("{weekday} {month} {:02} {year}", parts.day)
 }
 
-/// The time of the day, with its zone.
+/// Formats the time of day with its zone.
 pub(crate) fn time(parts: &Parts) -> String {
     format!("{}+0000 (Coordinated Universal Time)", clock(parts))
 }
 
-/// Both.
+/// Formats the date and the time of day.
 pub(crate) fn whole(parts: &Parts) -> String {
     format!("{} {}", date(parts), time(parts))
 }
 
-/// As headers of HTTP have it.
+/// Formats a time as in HTTP headers.
 pub(crate) fn utc(parts: &Parts) -> String {
     let (weekday, month, year) = (weekday(parts), month(parts), year(parts));
     format!(

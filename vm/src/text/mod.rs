@@ -1,10 +1,8 @@
-//! Strings with the semantics of JavaScript: sequences of UTF-16 units, lone surrogates included.
+//! JavaScript strings: sequences of UTF-16 units that may contain lone surrogates.
 //!
-//! Before: literals, JSON, string operations. After: values and data of every kind.
-//! Guarantees: index and length in constant time; one representation for equal texts (ASCII bytes
-//! where every unit is ASCII, else 16-bit units); cheap to clone; the hash is the same everywhere.
-//! Short ASCII texts, which property names and kinds of messages are, stand in the value itself: they
-//! are made, cloned and compared without a look at other memory. Any other is one piece of memory.
+//! Indexing, length and cloning take constant time. Equal strings have the same representation: bytes if all units are
+//! ASCII, otherwise 16-bit units. Hashes are the same on every platform. Short ASCII strings, such as most property
+//! names, are stored inline. Any other string uses one allocation.
 
 pub(crate) mod date;
 pub mod number;
@@ -23,36 +21,36 @@ pub use similar::{closest, distance};
 /// An immutable JavaScript string.
 pub struct Text(Stored);
 
-/// Equal texts have one form: what can be short is.
+/// The canonical representation. A string that fits in `Short` is always stored that way.
 enum Stored {
     Short(Short),
     /// Every unit is ASCII.
     Ascii(ThinArc<Hash, u8>),
-    /// At least one is not.
+    /// At least one unit is not ASCII.
     Wide(ThinArc<Hash, u16>),
 }
 
-/// The hash of a text that is not short, filled when first asked for; 0 means not yet known.
+/// The lazily computed hash of a heap string, or 0 if it is not computed yet.
 #[derive(Default)]
 struct Hash(AtomicU32);
 
-/// Texts of at most so many units are put together without memory of their own.
+/// Strings up to this length are assembled in a stack buffer.
 const IN_PLACE: usize = 128;
 
-/// At most so many ASCII units stand in the value itself.
+/// The maximum length of an inline string.
 const SHORT_MAX: usize = 8;
 
-/// The lowest bit of each byte of a word, and the highest.
+/// Masks for the lowest and the highest bit of each byte.
 const ONES: u64 = 0x0101_0101_0101_0101;
 const HIGH_BITS: u64 = ONES << 7;
 
-/// A short ASCII text without the unit 0. Bytes behind its end are 0, so that they tell its length.
-/// It is copied and compared as one word: hence the alignment.
+/// An inline ASCII string without NUL, padded with zeros. It is aligned so that it can be copied and compared as one
+/// word.
 #[derive(Clone, Copy)]
 #[repr(align(8))]
 struct Short([u8; SHORT_MAX]);
 
-/// The units of a text.
+/// The units of a string.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Units<'a> {
     /// Every unit is below 0x80.
@@ -62,11 +60,11 @@ pub enum Units<'a> {
 }
 
 impl Short {
-    /// A short text, where these bytes can be one.
+    /// Returns an inline string if the bytes fit in one.
     #[inline]
     fn new(bytes: &[u8]) -> Option<Short> {
         let length = bytes.len();
-        // Parts that overlap: a copy of a length that is not known is a call.
+        // Overlapping fixed-size loads avoid a call to `memcpy`.
         let word = match length {
             0 => 0,
             1..4 => {
@@ -82,7 +80,7 @@ impl Short {
             }
             _ => return None,
         };
-        // A byte that is 0 borrows from the bit above it, and no byte of ASCII has that bit.
+        // Subtracting 1 from a zero byte sets its high bit, which no ASCII byte has.
         let used = u64::MAX.checked_shr(64 - 8 * length as u32).unwrap_or(0);
         let zeros = word.wrapping_sub(ONES & used) & !word & used;
         ((zeros | word) & HIGH_BITS == 0).then_some(Short(word.to_le_bytes()))
@@ -133,12 +131,12 @@ impl Text {
         Text(Stored::Wide(ThinArc::from_header_and_slice(hash, units)))
     }
 
-    /// The empty text.
+    /// Returns the empty string.
     pub const fn empty() -> Text {
         Text(Stored::Short(Short([0; SHORT_MAX])))
     }
 
-    /// A text from UTF-16 units; lone surrogates are kept.
+    /// Creates a string from UTF-16 units. Lone surrogates are preserved.
     pub fn from_units(units: &[u16]) -> Text {
         if units.iter().all(|unit| *unit < 128) {
             let ascii: SmallVec<[u8; IN_PLACE]> = units.iter().map(|unit| *unit as u8).collect();
@@ -147,7 +145,7 @@ impl Text {
         Text::wide(units)
     }
 
-    /// A text from bytes, where all of them are ASCII.
+    /// Creates a string from bytes, or returns `None` if they are not all ASCII.
     pub(crate) fn from_ascii(bytes: &[u8]) -> Option<Text> {
         match Short::new(bytes) {
             Some(short) => Some(Text(Stored::Short(short))),
@@ -155,7 +153,7 @@ impl Text {
         }
     }
 
-    /// A text from bytes that are ASCII.
+    /// Creates a string from bytes that are known to be ASCII.
     fn ascii(bytes: &[u8]) -> Text {
         debug_assert!(bytes.is_ascii());
         match Short::new(bytes) {
@@ -164,7 +162,7 @@ impl Text {
         }
     }
 
-    /// A text of one UTF-16 unit.
+    /// Creates a string of one UTF-16 unit.
     pub fn from_unit(unit: u16) -> Text {
         match u8::try_from(unit) {
             Ok(byte @ 1..128) => Text(Stored::Short(Short([byte, 0, 0, 0, 0, 0, 0, 0]))),
@@ -172,7 +170,7 @@ impl Text {
         }
     }
 
-    /// The units, for operations that have a fast path for ASCII.
+    /// Returns the units, for operations that have a fast path for ASCII.
     #[inline]
     pub fn units(&self) -> Units<'_> {
         match &self.0 {
@@ -182,7 +180,7 @@ impl Text {
         }
     }
 
-    /// Length in UTF-16 units.
+    /// Returns the length in UTF-16 units.
     #[inline]
     pub fn len(&self) -> usize {
         match self.units() {
@@ -191,19 +189,19 @@ impl Text {
         }
     }
 
-    /// Whether it stands in the value itself.
+    /// Returns whether it is stored inline.
     #[inline]
     pub(crate) fn is_short(&self) -> bool {
         matches!(self.0, Stored::Short(_))
     }
 
-    /// Whether there are no units.
+    /// Returns whether it is empty.
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Bytes of memory that the units take.
+    /// Returns the size of its units in bytes.
     #[inline]
     pub fn byte_size(&self) -> usize {
         match self.units() {
@@ -212,13 +210,13 @@ impl Text {
         }
     }
 
-    /// The text as `&str` where every unit is ASCII.
+    /// Returns it as a `&str` if it is ASCII.
     pub fn as_ascii(&self) -> Option<&str> {
         let ascii = self.as_ascii_bytes()?;
-        Some(std::str::from_utf8(ascii).expect("the text is ASCII"))
+        Some(std::str::from_utf8(ascii).expect("the string is ASCII"))
     }
 
-    /// The bytes where every unit is ASCII.
+    /// Returns its bytes if it is ASCII.
     #[inline]
     pub fn as_ascii_bytes(&self) -> Option<&[u8]> {
         match self.units() {
@@ -227,7 +225,7 @@ impl Text {
         }
     }
 
-    /// The unit at an index.
+    /// Returns the unit at an index.
     pub fn unit_at(&self, index: usize) -> Option<u16> {
         match self.units() {
             Units::Ascii(ascii) => ascii.get(index).map(|byte| u16::from(*byte)),
@@ -235,8 +233,8 @@ impl Text {
         }
     }
 
-    /// The code point that starts at an index, and how many units it takes; a lone surrogate is
-    /// its own code point.
+    /// Returns the code point that starts at an index, and its length in units. A lone surrogate counts as a code
+    /// point.
     pub fn code_point_at(&self, index: usize) -> Option<(u32, usize)> {
         let first = self.unit_at(index)?;
         if (0xD800..0xDC00).contains(&first)
@@ -250,7 +248,7 @@ impl Text {
         Some((u32::from(first), 1))
     }
 
-    /// All units.
+    /// Iterates over the units.
     pub fn iter_units(&self) -> impl DoubleEndedIterator<Item = u16> + '_ {
         let (ascii, wide): (&[u8], &[u16]) = match self.units() {
             Units::Ascii(ascii) => (ascii, &[]),
@@ -262,12 +260,12 @@ impl Text {
             .chain(wide.iter().copied())
     }
 
-    /// All units in a new vector.
+    /// Copies the units into a vector.
     pub fn to_units(&self) -> Vec<u16> {
         self.iter_units().collect()
     }
 
-    /// The units from `start` to before `end`; both are clamped to the length.
+    /// Returns the units in `start..end`. Both bounds are clamped to the length.
     pub fn slice(&self, start: usize, end: usize) -> Text {
         let end = end.min(self.len());
         let start = start.min(end);
@@ -280,7 +278,7 @@ impl Text {
         }
     }
 
-    /// Both texts, one behind the other.
+    /// Concatenates two strings.
     pub fn concat(&self, other: &Text) -> Text {
         if self.is_empty() {
             return other.clone();
@@ -297,7 +295,7 @@ impl Text {
         Text::join([self, other].into_iter())
     }
 
-    /// The text with each unit mapped to another ASCII one, where every unit is ASCII.
+    /// Maps each unit to another ASCII unit. Returns `None` if the string is not ASCII.
     pub fn map_ascii(&self, map: impl Fn(u8) -> u8) -> Option<Text> {
         if let Stored::Short(short) = self.0 {
             let mut mapped = short;
@@ -310,7 +308,7 @@ impl Text {
         Text::from_ascii(&mapped.collect::<SmallVec<[u8; IN_PLACE]>>())
     }
 
-    /// All of them, one behind the other.
+    /// Concatenates several strings.
     pub fn join<'a>(texts: impl Iterator<Item = &'a Text> + Clone) -> Text {
         let ascii = texts.clone().map(Text::as_ascii_bytes);
         let Some(length) = ascii.map(|bytes| bytes.map(<[u8]>::len)).sum() else {
@@ -323,7 +321,7 @@ impl Text {
         Text::ascii(&joined)
     }
 
-    /// As UTF-8, where each lone surrogate becomes U+FFFD.
+    /// Converts it to UTF-8, replacing lone surrogates with U+FFFD.
     pub fn to_string_lossy(&self) -> String {
         match self.units() {
             Units::Ascii(ascii) => String::from_utf8_lossy(ascii).into_owned(),
@@ -331,8 +329,7 @@ impl Text {
         }
     }
 
-    /// The array index that this text names, where it is one in its only spelling
-    /// (`0` to `4294967294`, no sign, no leading zero).
+    /// Parses it as a canonical array index: `0` to `4294967294`, without a sign or leading zeros.
     #[inline]
     pub fn array_index(&self) -> Option<u32> {
         let ascii = self.as_ascii_bytes()?;
@@ -342,7 +339,7 @@ impl Text {
         }
     }
 
-    /// A hash of the units, equal on every machine; never 0.
+    /// Returns a nonzero hash that is the same on every platform.
     #[inline]
     pub fn hash32(&self) -> u32 {
         match &self.0 {
@@ -356,7 +353,7 @@ impl Text {
     }
 }
 
-/// The array index that at most ten units are, where they are digits.
+/// Parses up to ten ASCII units as an array index.
 fn index_of_digits(ascii: &[u8]) -> Option<u32> {
     if !ascii.iter().all(u8::is_ascii_digit) || (ascii[0] == b'0' && ascii.len() > 1) {
         return None;
@@ -435,7 +432,7 @@ impl PartialEq<str> for Text {
 impl Ord for Text {
     fn cmp(&self, other: &Text) -> Ordering {
         if let (Stored::Short(left), Stored::Short(right)) = (&self.0, &other.0) {
-            // The first unit decides first; what ends first has a 0 there.
+            // Big-endian order compares the first unit first, and zero padding sorts a prefix first.
             return left.word().swap_bytes().cmp(&right.word().swap_bytes());
         }
         match (self.units(), other.units()) {

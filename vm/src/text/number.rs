@@ -1,11 +1,10 @@
-//! Numbers to text and back, by the rules of ECMAScript.
+//! Conversions between numbers and strings, as ECMAScript defines them.
 //!
-//! Before: arithmetic, property keys, JSON. After: texts.
-//! Guarantees: the same result on every machine; no libc float function is called.
+//! Results are the same on every platform, because no libc floating-point function is used.
 
 use crate::text::Text;
 
-/// A number as `String(number)` writes it.
+/// Formats a number like `String(number)`.
 pub fn number_to_text(number: f64) -> Text {
     let whole = number as i64;
     if whole as f64 == number && number.abs() < 1e15 {
@@ -27,8 +26,8 @@ pub fn number_to_text(number: f64) -> Text {
     Text::from(ryu_js::Buffer::new().format(number))
 }
 
-/// A number of at most three decimals, as prices are. Fifteen digits name one double, so digits that give
-/// the number back are the shortest that do, as long as the last is no 0: fewer decimals are tried first.
+/// Fast path for numbers with at most three decimals, such as prices. Up to 15 digits identify a double uniquely, so
+/// the first round-tripping form, trying fewer decimals first, is the shortest.
 fn decimal_to_text(number: f64) -> Option<Text> {
     let magnitude = number.abs();
     if magnitude >= 1e11 || number.is_nan() {
@@ -59,7 +58,7 @@ fn decimal_to_text(number: f64) -> Option<Text> {
     None
 }
 
-/// The digits of a whole number of at most fifteen, and its sign.
+/// Formats an integer of at most 15 digits.
 fn whole_to_text(number: i64) -> Text {
     let mut digits = [b'0'; 16];
     let mut rest = number.unsigned_abs();
@@ -76,7 +75,7 @@ fn whole_to_text(number: i64) -> Text {
     Text::from_ascii(&digits[at..]).expect("digits are ASCII")
 }
 
-/// A text as `Number(text)` reads it: NaN where it is no number.
+/// Parses a string like `Number(text)`. Returns NaN if it is not a number.
 pub fn text_to_number(text: &Text) -> f64 {
     let units = text.to_string_lossy();
     let trimmed = units.trim_matches(is_space);
@@ -108,7 +107,7 @@ pub fn text_to_number(text: &Text) -> f64 {
     trimmed.parse().unwrap_or(f64::NAN)
 }
 
-/// The value of digits in a radix, NaN where one is none; rounded to the nearest double.
+/// Parses digits in a radix and rounds to the nearest double. Returns NaN if a digit is invalid.
 pub fn digits_to_number(digits: &str, radix: u32) -> f64 {
     if digits.is_empty() {
         return f64::NAN;
@@ -137,7 +136,7 @@ pub fn digits_to_number(digits: &str, radix: u32) -> f64 {
     number
 }
 
-/// Whether JavaScript treats a character as white space or line end.
+/// Returns whether a character is JavaScript white space or a line terminator.
 pub fn is_space(character: char) -> bool {
     matches!(
         character,

@@ -1,9 +1,6 @@
-//! Names that look alike: what was most likely meant by one that is not known.
-//!
-//! Before: whoever refuses a name. After: the hint of its error. Guarantees: of several that are as near, the first by
-//! the alphabet, whatever their order.
+//! Spelling suggestions for unknown names.
 
-/// The candidate that a name was most likely meant to be.
+/// Returns the candidate closest to a misspelt name, if one is close enough. Ties are broken alphabetically.
 #[must_use]
 pub fn closest<'n>(name: &str, candidates: impl Iterator<Item = &'n str>) -> Option<&'n str> {
     let allowed = (name.chars().count() / 3).clamp(1, 3);
@@ -13,11 +10,12 @@ pub fn closest<'n>(name: &str, candidates: impl Iterator<Item = &'n str>) -> Opt
     (best.0 <= allowed && best.1 != name).then_some(best.1)
 }
 
-/// How many letters must be changed, added, removed or swapped with the next (optimal string alignment).
+/// Returns the case-insensitive edit distance: substitutions, insertions, deletions and adjacent transpositions
+/// (optimal string alignment).
 pub fn distance(left: &str, right: &str) -> usize {
     let (left, right): (Vec<char>, Vec<char>) = (left.chars().collect(), right.chars().collect());
     let same = |row: usize, column: usize| left[row].eq_ignore_ascii_case(&right[column]);
-    // The rows of the two letters before, and of this one.
+    // The two previous rows and the current one.
     let mut rows = [
         vec![0; right.len() + 1],
         (0..=right.len()).collect(),

@@ -1,23 +1,27 @@
-//! Upper and lower case of texts.
+//! Locale-independent Unicode case conversion.
 //!
-//! Guarantees: Unicode's full mapping without a locale, from the tables that patterns use too. The standard library of
-//! the compiler has tables of another version, which differs between builds: clippy refuses them here.
+//! It uses the same ICU tables as regular expressions. The standard library's tables vary with the Rust version, so
+//! Clippy forbids them in this crate.
 
 use icu_casemap::CaseMapper;
 
-/// The tag of no language in particular.
+/// The BCP 47 tag for an undetermined language.
 const UNKNOWN_LANGUAGE: &str = "und";
 
-/// A text in lower case; one letter may become several.
+/// Converts a string to lower case. One letter may become several.
 pub(crate) fn lower_case(text: &str) -> String {
-    let language = UNKNOWN_LANGUAGE.parse().expect("a tag of the standard");
+    let language = UNKNOWN_LANGUAGE
+        .parse()
+        .expect("`und` is a valid language tag");
     let mapped = CaseMapper::new().lowercase_to_string(text, &language);
     mapped.into_owned()
 }
 
-/// A text in upper case; one letter may become several.
+/// Converts a string to upper case. One letter may become several.
 pub(crate) fn upper_case(text: &str) -> String {
-    let language = UNKNOWN_LANGUAGE.parse().expect("a tag of the standard");
+    let language = UNKNOWN_LANGUAGE
+        .parse()
+        .expect("`und` is a valid language tag");
     let mapped = CaseMapper::new().uppercase_to_string(text, &language);
     mapped.into_owned()
 }

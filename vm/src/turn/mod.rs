@@ -1,8 +1,7 @@
-//! One turn: one input makes a worker run until it waits again.
+//! Runs one turn: a run processes one input until it waits again.
 //!
-//! The host gives an input; `control` runs the instructions; the host stores the worker and carries out
-//! the effects. A pure function. A turn is atomic: when it traps, the worker is as it was and no effect
-//! is returned. Delivery, restarts and dead letters are left to the host.
+//! A turn is deterministic and atomic. If it traps, the run is unchanged and no effects are returned. The host stores
+//! the run, performs the effects, and handles delivery, restarts and dead letters.
 
 pub(crate) mod control;
 pub(crate) mod functions;
@@ -26,135 +25,135 @@ use functions::RunHost;
 pub use functions::{Labels, RUN_STAGE_NAMES};
 pub use shown::{Command, ShownTurn, turn_shown};
 
-/// What makes a worker run.
+/// The input of a turn.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Input {
-    /// The first input of a run. Without an outbox the worker is a root: its host publishes its output.
+    /// The first input of a run.
     Start {
         /// The value of `config`.
         config: Data,
-        /// Where output goes.
+        /// The destination of its output. Without one, the run is a root and the host publishes its output.
         outbox: Option<Address>,
     },
-    /// The first input of a run that follows a failed one. Each `withState` that it opens before its first wait
-    /// has the value that the block had there, instead of its initial one.
+    /// The first input of a run that follows a failed one. Each `withState` that it enters before its first wait gets
+    /// the inherited value instead of its initial one.
     Restart {
         /// The value of `config`.
         config: Data,
-        /// Where output goes.
+        /// The destination of its output.
         outbox: Option<Address>,
-        /// What the last run left, as [`Worker::kept_states`] gives it.
+        /// The states of the previous run, from [`Worker::kept_states`].
         states: Vec<KeptState>,
     },
     /// A message from its mailbox.
     Message {
         /// The message.
         body: Data,
-        /// Who sent it, if that can be answered.
+        /// The sender, if it has an address to reply to.
         sender: Option<Address>,
-        /// The call of the sender that waits for its reply, if one does; [`CallId::CLIENT`] of a client's message.
+        /// The call that waits for a reply, if any. It is [`CallId::CLIENT`] for a message from a client.
         call: Option<CallId>,
     },
-    /// The reply to a call. It passes the mailbox: a worker takes it as soon as it comes.
+    /// The reply to a call. It bypasses the mailbox.
     Reply {
-        /// Which call.
+        /// The call.
         call: CallId,
-        /// What was answered.
+        /// The reply.
         body: Data,
-        /// Who answered.
+        /// The sender of the reply.
         sender: Option<Address>,
     },
-    /// A timer that the worker set has come due.
+    /// A timer has fired.
     Timer {
-        /// The number it was set with.
+        /// The number of the timer.
         timer: u64,
     },
-    /// What a source told that the worker subscribed to. It passes the mailbox.
+    /// An update from a subscribed source. It bypasses the mailbox.
     Told {
         /// The subscription.
         watch: CallId,
-        /// What was told.
+        /// The encoded update.
         body: Data,
-        /// The step of the source that made it.
+        /// The step of the source that produced it.
         version: u64,
         /// The source.
         source: Option<Address>,
     },
-    /// A service tells how far it has come with what a call asked. It passes the mailbox, and the call waits on.
+    /// A progress report from a service. It bypasses the mailbox, and the call keeps waiting.
     Progress {
-        /// Which call.
+        /// The call.
         call: CallId,
-        /// How far the service has come.
+        /// The report.
         body: Data,
         /// The service.
         sender: Option<Address>,
     },
-    /// Somebody wants the run to end: open sagas undo their steps, and no attempt goes on.
+    /// A cancellation. Open sagas undo their steps, and no attempt catches it.
     Cancel,
 }
 
-/// What a turn is given besides program, worker and input.
+/// The environment of a turn.
 #[derive(Clone, Copy, Debug)]
 pub struct TurnContext<'a> {
     /// The time of the input, in milliseconds since 1970; constant within the turn.
     pub now_ms: u64,
-    /// The random number that came with the input. The turn's chance comes from it and the run id.
+    /// The random seed of the input. It is combined with the run id.
     pub seed: [u8; 16],
-    /// What the turn may use.
+    /// The resource limits.
     pub limits: &'a Limits,
-    /// The id of the input, of which the keys of steps are made; none where the host uses no keys.
+    /// The id of the input, from which idempotency keys derive. It is `None` under semantics without keys.
     pub input: Option<[u8; 16]>,
-    /// The version of [`semantics`](crate::semantics) in force.
+    /// The [semantics version](crate::semantics) in effect.
     pub semantics: u32,
 }
 
-/// What a turn did.
+/// The result of a turn.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Turn {
     /// How it ended.
     pub outcome: Outcome,
-    /// What it wants done, in the order in which the commands ran. Empty after a trap.
+    /// The effects for the host to perform, in execution order. Empty after a trap.
     pub effects: Vec<Effect>,
-    /// What history shows besides.
+    /// Additional entries for history.
     pub notes: Notes,
-    /// What it used.
+    /// The resources used.
     pub used: Used,
-    /// Whether the messages that were [`Outcome::Kept`] may be wanted, or are to be dropped, now.
+    /// Whether messages deferred by [`Outcome::Deferred`] must now be offered again, to be accepted or dropped.
     pub offers_again: bool,
-    /// Of a worker with labels: the last value of its outermost state, where the turn has left the block.
+    /// The last value of the outermost state, if the worker has labels and the turn left that state's block.
     pub left: Option<Data>,
-    /// Whether the worker now differs from what semantics before version 4 would have made of it, even if the effects
-    /// are the same. History records this, so that a replay applies the rules that were in force.
+    /// Whether the run now stores saga records that semantics before version 4 would not, even if the effects are the
+    /// same. History records this, so that a replay applies the rules that were in effect.
     pub needs_fourth: bool,
 }
 
-/// Mostly none, or that a message was dropped.
+/// The notes of a turn. There is rarely more than one.
 pub type Notes = SmallVec<[Note; 1]>;
 
 /// How a turn ended.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Outcome {
-    /// The worker waits for its next input.
+    /// The run waits for its next input.
     Waiting,
-    /// The run is over, with a result.
+    /// The run completed.
     Completed {
         /// The argument of `complete`, or `undefined`.
         result: Data,
     },
-    /// The run ended by `fail`; what the turn did stands.
+    /// The run failed. The effects of the turn still apply.
     Failed {
         /// The error.
         error: ScriptError,
     },
-    /// A script error: the turn is undone, the worker is as it was.
+    /// A script error reverted the turn. The run is unchanged.
     Trapped {
         /// The error.
         error: ScriptError,
     },
-    /// The worker ended itself by `kill(self)`.
+    /// The run executed `kill(self)`.
     KilledSelf,
-    /// No branch took the message, and some branch does not wait for messages now. Nothing has changed:
-    /// the mailbox keeps the message, to be given again after a turn that says so.
+    /// No branch accepted the message, but one may do so later. The run is unchanged, and the message stays in the
+    /// mailbox until a turn sets [`Turn::retries_deferred`].
     Kept,
 }
 
@@ -170,21 +169,21 @@ impl From<End> for Outcome {
     }
 }
 
-/// What a turn wants done.
+/// An action that the host performs for a turn.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Effect {
     /// Deliver a message.
     Send {
-        /// Who it is for.
+        /// The recipient.
         to: Target,
         /// A normalised message.
         message: Data,
-        /// What it is for.
+        /// The kind of message.
         intent: Intent,
     },
     /// Start a child.
     Spawn {
-        /// Its address, made within the turn.
+        /// Its address, derived within the turn.
         child: Address,
         /// The name of its worker in the same program.
         worker: String,
@@ -192,50 +191,50 @@ pub enum Effect {
         config: Data,
         /// Its outbox: the parent, or the address that was given as `config`.
         outbox: Option<Address>,
-        /// Whether its end is told to the parent.
+        /// Whether the parent is notified when it ends.
         watch: bool,
-        /// The call of the parent whose reply its end is.
+        /// The parent's call to which the child's result is the reply.
         call: Option<CallId>,
     },
-    /// End a worker.
+    /// Kill an instance.
     Kill {
-        /// The address that is meant.
+        /// The instance.
         target: Address,
     },
-    /// Have a worker undo what its open sagas did, and end.
+    /// Cancel an instance, which undoes its open sagas and ends.
     Cancel {
-        /// The address that is meant.
+        /// The instance.
         target: Address,
-        /// After how long it ends whatever it has left to undo, in milliseconds; none: it takes its time.
+        /// The time in milliseconds after which it ends even if undos remain. `None` means no limit.
         within_ms: Option<u64>,
     },
-    /// Give the worker `Input::Timer` at a time.
+    /// Deliver [`Input::Timer`] at a given time.
     SetTimer {
-        /// The number to give back.
+        /// The number of the timer.
         timer: u64,
         /// When it is due, in milliseconds since 1970.
         at_ms: u64,
     },
-    /// A timer that is no longer needed.
+    /// Cancel a timer.
     CancelTimer {
-        /// The number it was set with.
+        /// The number of the timer.
         timer: u64,
     },
-    /// Give the worker `Input::Told` with what a source is, now and whenever it changes.
+    /// Deliver the value of a source as [`Input::SourceUpdate`], now and whenever it changes.
     Subscribe {
-        /// The number within the run.
+        /// The number of the subscription within the run.
         watch: u64,
         /// The source.
         to: Address,
-        /// What of it is read, see [`Part::requested`].
+        /// The part to read; see [`Part::requested`].
         request: Data,
     },
-    /// A subscription that is no longer needed.
+    /// Cancel a subscription.
     Unsubscribe {
-        /// The number within the run.
+        /// The number of the subscription within the run.
         watch: u64,
     },
-    /// Give the client of a message this reply.
+    /// Reply to the client that sent a message.
     Respond {
         /// The id of the message.
         to: [u8; 16],
@@ -245,7 +244,7 @@ pub enum Effect {
 }
 
 impl Effect {
-    /// The call for the end of a child that nobody waits for any more.
+    /// Returns the call of the child that this effect abandons, if any.
     fn leaves_child(&self) -> Option<CallId> {
         match self {
             Effect::Send {
@@ -257,7 +256,7 @@ impl Effect {
         }
     }
 
-    /// Whether it tells a service that nobody waits for its answer.
+    /// Returns whether it withdraws a call.
     fn withdraws(&self) -> bool {
         matches!(
             self,
@@ -268,7 +267,7 @@ impl Effect {
         )
     }
 
-    /// Whether it is about what a wait waits for.
+    /// Returns whether it starts or releases a timer or subscription, or withdraws a call.
     fn is_about_waits(&self) -> bool {
         matches!(
             self,
@@ -280,31 +279,31 @@ impl Effect {
     }
 }
 
-/// What history shows besides effects.
+/// A history entry that is not an effect.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Note {
-    /// The wait dropped the message.
+    /// No wait accepted the message, and it was dropped.
     Dropped,
-    /// The input came too late or too early to do anything.
+    /// The input had no effect, such as a timer that was already cancelled.
     Ignored,
-    /// The reply came after its call had ended, and was dropped.
+    /// The reply arrived after its call had ended, and was dropped.
     Late,
     /// A line written by `console.log`.
     Console(String),
-    /// A side effect that the turn has left in doubt.
+    /// A side effect that the turn has left unresolved.
     Unresolved(String),
 }
 
-/// What a turn used of its limits.
+/// The resources that a turn used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Used {
-    /// Instructions of both levels.
+    /// Instructions of commands and functions.
     pub instructions: u64,
     /// Bytes allocated.
     pub allocated_bytes: u64,
 }
 
-/// Runs one input. When the turn traps, `worker` is as it was before.
+/// Runs one turn. If it traps, `worker` is unchanged.
 pub fn turn(
     program: &Program,
     worker: &mut Worker,
@@ -314,7 +313,7 @@ pub fn turn(
     turn_by(program, worker, input, context, |run| run.run())
 }
 
-/// The same, but all branches are stored and read again before each instruction.
+/// Like [`turn`], but serialises and restores all branches before each instruction. For tests.
 #[cfg(feature = "pieces")]
 pub fn turn_in_pieces(
     program: &Program,
@@ -325,7 +324,7 @@ pub fn turn_in_pieces(
     turn_by(program, worker, input, context, |run| run.run_in_pieces())
 }
 
-/// Runs one input; `run_all` runs the instructions.
+/// Runs one turn, using `run_all` to execute the instructions.
 pub(crate) fn turn_by(
     program: &Program,
     worker: &mut Worker,
@@ -364,7 +363,7 @@ pub(crate) fn turn_by(
         return without_effects(Outcome::Kept, used);
     }
     if let End::Failed(error) = &end {
-        // Before version 3 the service of a call went on for a run that was cancelled.
+        // Before version 3, a cancelled run did not withdraw its calls.
         let is_over = crate::semantics::undoes_abandoned_branches(context.semantics)
             && error.code == CANCELLED;
         let restarts = definition.options.restart.policy == RestartPolicy::OnFailure && !is_over;
@@ -394,8 +393,8 @@ pub(crate) fn turn_by(
     }
 }
 
-/// Leaves out what a failed turn says of waits. A worker that goes on is back at those whose timers must still run, whose
-/// sources must still tell, and whose children must not be cancelled; but it does not know those that the turn began.
+/// Removes the wait-related effects of a failed turn. A restarted run resumes at its previous waits, so their timers,
+/// subscriptions and children must survive, while children that the turn started are cancelled.
 fn keep_waits(effects: &mut Vec<Effect>, (worker, after): (&Worker, &[Branch]), restarts: bool) {
     effects.retain(|effect| match effect.leaves_child() {
         Some(child) => !(restarts && worker.calls_child(child)),
@@ -420,7 +419,7 @@ fn keep_waits(effects: &mut Vec<Effect>, (worker, after): (&Worker, &[Branch]), 
     }
 }
 
-/// A turn that has changed nothing.
+/// Returns a turn that changed nothing.
 fn without_effects(outcome: Outcome, used: Used) -> Turn {
     Turn {
         outcome,

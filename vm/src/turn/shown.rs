@@ -1,37 +1,36 @@
-//! One turn as people look at it: with the commands that it carried out, and where in the scripts they stand.
+//! Runs a turn and records the commands that it executes, for recordings and the debugger.
 //!
-//! Before it: recordings and the debugger, which run past turns again. After it: `turn`. Guarantees: the same turn as
-//! [`crate::turn`] runs, effect by effect. Leaves to others: which lines are shown.
+//! The outcome and effects are identical to those of [`crate::turn`].
 
 use super::{Effect, Input, Outcome, Turn, TurnContext, turn_by};
 use crate::data::Data;
 use crate::program::Program;
 use crate::worker::{Worker, open_states};
 
-/// Commands that are kept of a turn: a loop may carry out millions.
+/// The maximum number of commands recorded per turn. A loop may execute millions.
 const COMMANDS_MAX: usize = 1000;
 
-/// A command that a turn carried out.
+/// A command that a turn executed.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Command {
-    /// Where it stands, for [`crate::Sources::locate`].
+    /// Its source offset, for [`crate::Sources::locate`].
     pub offset: u32,
     /// The values of the open `withState` blocks after it, outermost first.
     pub states: Vec<Data>,
 }
 
-/// A turn with what it carried out.
+/// A turn with the commands that it executed.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ShownTurn {
     /// The turn.
     pub turn: Turn,
-    /// The first thousand commands, in the order in which they ran; also those of a turn that was undone.
+    /// The first 1,000 commands in execution order, even if the turn was reverted.
     pub commands: Vec<Command>,
-    /// Where the command of each effect stands.
+    /// The source offset of the command that produced each effect.
     pub places: Vec<u32>,
 }
 
-/// Runs one input as [`crate::turn`] does, and says what was carried out.
+/// Runs one turn like [`crate::turn`], and records its commands.
 pub fn turn_shown(
     program: &Program,
     worker: &mut Worker,
@@ -46,7 +45,7 @@ pub fn turn_shown(
             let new: Vec<_> = new.map(|effect| (at, effect.is_about_waits())).collect();
             places.extend(new);
         };
-        // Taking the input may have ended a wait.
+        // Delivering the input may already have produced effects by ending a wait.
         note(&run.effects, run.place());
         run.run_seen(|run, offset| {
             note(&run.effects, offset);

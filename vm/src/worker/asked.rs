@@ -1,37 +1,38 @@
-//! What a branch has asked of services since it took its last message: what the keys of steps are made of.
+//! The per-branch state from which idempotency keys are derived.
 //!
-//! Before it: `asking`. After it: the snapshot of the worker. Guarantees: a step that is repeated has its key again, and
-//! any other step has another one; what is kept is bounded.
-//! Leaves to others: when a step is repeated.
+//! A key depends on the instance, the branch's last message, the step id, the request, and the number of identical
+//! requests since that message. A repeated step gets the same key, and any other step a different one. The size of this
+//! state is bounded.
 
 use super::{StepKey, Terms, Wait};
 use crate::commands::instruction::BlockIndex;
 use crate::data::Address;
 use serde::{Deserialize, Serialize};
 
-/// Steps that are told apart since a message. Far more than a turn sends; the next one begins a new count.
+/// The maximum number of distinct steps counted since a message, far more than a turn can send. Beyond it, a new epoch
+/// starts.
 const STEPS_MAX: usize = 20_000;
 
-/// What one branch has asked.
+/// The service requests of one branch.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Asked {
-    /// The message that it took last, or the start of the run.
+    /// The current epoch: initially the id of the branch's last message, or of the start of the run.
     since: [u8; 16],
-    /// What it keeps besides; most branches nothing.
+    /// Boxed, because most branches have none of this.
     past: Option<Box<Past>>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 struct Past {
-    /// Steps by their hash, ascending, with how often each came.
+    /// The hash and count of each step in this epoch, sorted.
     steps: Vec<(u64, u32)>,
-    /// What there was when each open attempt began, outermost first.
+    /// The state at the start of each open attempt, outermost first.
     tries: Vec<Try>,
-    /// Whether the branch stands in an attempt that is tried again.
+    /// Whether an ancestor branch is retrying an attempt.
     repeats: bool,
-    /// The call whose reply it waits for, where that is a service's.
+    /// The pending call to a service, if any.
     call: Option<OpenCall>,
-    /// The wait of a call while its progress is handled. That is over when the turn is.
+    /// The suspended wait of a call whose progress handler is running. It never outlives a turn.
     #[serde(skip)]
     held: Option<Held>,
 }
@@ -51,7 +52,7 @@ struct Try {
     again: bool,
 }
 
-/// A call of a service that waits.
+/// A pending call to a service.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct OpenCall {
     /// Its number within the run.
@@ -61,7 +62,7 @@ pub(crate) struct OpenCall {
 }
 
 impl Asked {
-    /// The branch takes a message, or begins: steps count anew.
+    /// Starts a new epoch when the branch receives a message or the run starts.
     pub(crate) fn took(&mut self, message: [u8; 16]) {
         self.since = message;
         if let Some(past) = &mut self.past {
@@ -70,17 +71,18 @@ impl Asked {
         self.tidy();
     }
 
-    /// The call of a service that it waits for.
+    /// Returns the pending call to a service.
     pub(crate) fn call(&self) -> Option<&OpenCall> {
         self.past.as_ref()?.call.as_ref()
     }
 
-    /// It waits for the reply of a service.
+    /// Records a pending call to a service.
     pub(crate) fn begin_call(&mut self, call: OpenCall) {
         self.past.get_or_insert_default().call = Some(call);
     }
 
-    /// The service has refused the call, and knows nothing of it any more: the next attempt is its first.
+    /// Records that the request has ended with an error, so the next attempt is sent as a new request with attempt
+    /// number 1.
     pub(crate) fn refuse_call(&mut self) {
         if let Some(call) = self.past.as_mut().and_then(|past| past.call.as_mut()) {
             call.terms.attempt = 0;
@@ -88,7 +90,7 @@ impl Asked {
         }
     }
 
-    /// The terms of the next attempt of the call, which is number `attempt`.
+    /// Returns the request options for attempt number `attempt` of the pending call.
     pub(crate) fn ask_again(&mut self, attempt: u32) -> Option<Terms> {
         let call = self.past.as_mut()?.call.as_mut()?;
         if call.terms.attempt == 0 {
@@ -101,26 +103,26 @@ impl Asked {
         })
     }
 
-    /// It waits for the call no more.
+    /// Removes and returns the pending call.
     pub(crate) fn end_call(&mut self) -> Option<OpenCall> {
         let call = self.past.as_mut()?.call.take();
         self.tidy();
         call
     }
 
-    /// Keeps the wait of a call while the block of its progress is open.
+    /// Saves the wait of a call while its progress handler runs.
     pub(crate) fn hold(&mut self, progress: BlockIndex, wait: Wait) {
         self.past.get_or_insert_default().held = Some(Held { progress, wait });
     }
 
-    /// The wait that a progress leads back to.
+    /// Takes the wait that `hold` saved.
     pub(crate) fn held(&mut self) -> Option<Wait> {
         let held = self.past.as_mut()?.held.take();
         self.tidy();
         held.map(|held| held.wait)
     }
 
-    /// The wait of a call whose progress was left for good, while `left` and all inside it was left.
+    /// Takes the saved wait if leaving the block `left` jumped out of the progress handler, which abandons the call.
     pub(crate) fn given_up(&mut self, left: BlockIndex, frames: &[BlockIndex]) -> Option<Wait> {
         let held = self.past.as_ref()?.held.as_ref()?;
         let goes_back = held.progress == left || frames.contains(&held.progress);
@@ -130,7 +132,7 @@ impl Asked {
         }
     }
 
-    /// The key of the next step.
+    /// Returns the key of the next step.
     pub(crate) fn key(&mut self, worker: &Address, place: u32, request: &[u8]) -> StepKey {
         let step = hash(b"step", &[&place.to_le_bytes(), request]);
         let mut short = [0; 8];
@@ -143,7 +145,7 @@ impl Asked {
         ))
     }
 
-    /// Counts a step, and says how often it came before.
+    /// Counts a step, and returns the number of its earlier occurrences.
     fn count(&mut self, step: u64) -> u32 {
         if self.step_count() >= STEPS_MAX {
             self.begin_anew();
@@ -166,7 +168,7 @@ impl Asked {
         self.past.as_ref().map_or(0, |past| past.steps.len())
     }
 
-    /// What comes has other keys than all that came.
+    /// Starts a new epoch, in which all keys differ from earlier ones.
     pub(crate) fn begin_anew(&mut self) {
         self.since = hash(b"anew", &[&self.since]);
         if let Some(past) = &mut self.past {
@@ -175,7 +177,7 @@ impl Asked {
         self.tidy();
     }
 
-    /// What a branch inside this one begins with.
+    /// Returns the initial tracker for a child branch.
     pub(crate) fn inside(&self) -> Asked {
         let steps = self.past.as_ref().map(|past| past.steps.clone());
         let past = Past {
@@ -189,8 +191,8 @@ impl Asked {
         }
     }
 
-    /// What the branch of an item begins with. Whoever repeats the loop gives equal items the same again; several equal
-    /// ones are told apart by their order.
+    /// Returns the initial tracker for the branch of a loop item. A repeated loop gives equal items the same tracker,
+    /// and duplicates are distinguished by their order.
     pub(crate) fn item(&mut self, worker: &Address, place: u32, item: &[u8]) -> Asked {
         let repeats = self.repeats();
         let StepKey(since) = self.key(worker, place, item);
@@ -203,7 +205,7 @@ impl Asked {
         Asked { since, past }
     }
 
-    /// A branch inside this one has ended: its steps are steps of this one.
+    /// Merges the tracker of a child branch that has ended.
     pub(crate) fn join(&mut self, inner: &Asked) {
         if inner.since != self.since {
             self.since = hash(b"join", &[&self.since, &inner.since]);
@@ -224,7 +226,7 @@ impl Asked {
         }
     }
 
-    /// An attempt begins that may be tried again.
+    /// Saves the state at the start of an attempt that can be retried.
     pub(crate) fn begin_tries(&mut self, attempt: BlockIndex) {
         let since = self.since;
         let past = self.past.get_or_insert_default();
@@ -237,7 +239,7 @@ impl Asked {
         });
     }
 
-    /// The attempt is tried again: its steps have the keys that they had.
+    /// Restores the state for a retry, so that the attempt's steps get the same keys.
     pub(crate) fn try_again(&mut self, attempt: BlockIndex) {
         let Some(past) = &mut self.past else {
             return;
@@ -250,27 +252,27 @@ impl Asked {
         }
     }
 
-    /// Whether the next step may have been taken before, by an earlier try.
+    /// Returns whether an earlier try may already have performed the next step.
     pub(crate) fn repeats(&self) -> bool {
         self.past
             .as_ref()
             .is_some_and(|past| past.repeats || past.tries.iter().any(|kept| kept.again))
     }
 
-    /// What was done is undone: whoever does it again takes other steps.
+    /// Gives all open attempts new epochs after an undo, so that a retry uses new keys.
     pub(crate) fn undo(&mut self) {
         let tries = self.past.iter_mut().flat_map(|past| &mut past.tries);
         tries.for_each(|kept| kept.since = hash(b"undone", &[&kept.since]));
     }
 
-    /// Whether an open attempt may repeat what is done now.
+    /// Returns whether an open attempt may repeat the current step.
     pub(crate) fn may_repeat(&self) -> bool {
         self.past
             .as_ref()
             .is_some_and(|past| !past.tries.is_empty())
     }
 
-    /// Forgets attempts that are no longer open.
+    /// Drops the attempts that are no longer open.
     pub(crate) fn left(&mut self, frames: &[BlockIndex]) {
         if let Some(past) = &mut self.past {
             past.tries.retain(|kept| frames.contains(&kept.attempt));
@@ -278,7 +280,7 @@ impl Asked {
         }
     }
 
-    /// Its blocks have other numbers in another program.
+    /// Updates block indices after a migration.
     pub(crate) fn moved(&mut self, renamed: impl Fn(BlockIndex) -> Option<BlockIndex>) {
         let Some(past) = &mut self.past else {
             return;
@@ -291,8 +293,8 @@ impl Asked {
         self.tidy();
     }
 
-    /// These attempts are open, outermost first, and may be tried again. What one has done that begins only now to be tried
-    /// again was done since the last message.
+    /// Sets the open retryable attempts after a migration, outermost first. An attempt that has just gained `retry` is
+    /// assumed to have started at the last message.
     pub(crate) fn stands_in(&mut self, attempts: &[BlockIndex]) {
         if attempts.is_empty() {
             return;
@@ -312,7 +314,7 @@ impl Asked {
         past.tries = tries.collect();
     }
 
-    /// Takes no memory for nothing.
+    /// Frees the boxed state if it is empty.
     fn tidy(&mut self) {
         if self.past.as_deref() == Some(&Past::default()) {
             self.past = None;
@@ -320,19 +322,20 @@ impl Asked {
     }
 }
 
-/// The number under which services know a place.
+/// Returns the step id of an instruction. It equals the instruction's index unless the run has migrated.
 pub(crate) fn number_of(places: &[(u32, u32)], place: u32) -> u32 {
     let found = places.binary_search_by_key(&place, |(place, _)| *place);
     found.map_or(place, |at| places[at].1)
 }
 
-/// The key of a step that the script names itself: the same in every run of the worker, and in no other worker.
+/// Returns the idempotency key for an explicit `key` option. It is the same in all runs of an instance, and unique to
+/// that instance.
 pub(crate) fn own_key(worker: &Address, key: &str) -> StepKey {
     let worker = worker.to_string();
     StepKey(hash(b"own", &[worker.as_bytes(), key.as_bytes()]))
 }
 
-/// The key of a step that has been undone so many times.
+/// Returns the key of a step that has been undone `generation` times.
 pub(crate) fn renewed_key(key: StepKey, generation: u32) -> StepKey {
     match generation {
         0 => key,
@@ -340,7 +343,7 @@ pub(crate) fn renewed_key(key: StepKey, generation: u32) -> StepKey {
     }
 }
 
-/// The scope of one item of a loop that stands in `outer`.
+/// Returns the scope of a loop item inside the scope `outer`.
 pub(crate) fn scope_of(outer: [u8; 16], item: &[u8]) -> [u8; 16] {
     hash(b"scope", &[&outer, item])
 }
@@ -372,12 +375,16 @@ mod tests {
         let first = [key(&mut asked, 1, b"a"), key(&mut asked, 1, b"b")];
         assert_ne!(first[0], first[1]);
         let again = key(&mut asked, 1, b"a");
-        assert_ne!(again, first[0], "the next round of a loop");
+        assert_ne!(again, first[0], "the next loop iteration");
         asked.try_again(BlockIndex(0));
-        assert_eq!(key(&mut asked, 1, b"b"), first[1], "what is left of a loop");
+        assert_eq!(
+            key(&mut asked, 1, b"b"),
+            first[1],
+            "the remainder of a loop"
+        );
         asked.undo();
         asked.try_again(BlockIndex(0));
-        assert_ne!(key(&mut asked, 1, b"a"), first[0], "what was undone");
+        assert_ne!(key(&mut asked, 1, b"a"), first[0], "an undone step");
         asked.took([2; 16]);
         assert_ne!(key(&mut asked, 1, b"a"), first[0], "another message");
     }
@@ -390,11 +397,11 @@ mod tests {
         let first = key(&mut inner, 1, b"a");
         outer.join(&inner);
         let mut inner = outer.inside();
-        assert_ne!(key(&mut inner, 1, b"a"), first, "the next round");
+        assert_ne!(key(&mut inner, 1, b"a"), first, "the next iteration");
         inner.took([2; 16]);
         outer.join(&inner);
         let mut inner = outer.inside();
-        assert_ne!(key(&mut inner, 1, b"a"), first, "behind a message");
+        assert_ne!(key(&mut inner, 1, b"a"), first, "after a message");
     }
 
     #[test]

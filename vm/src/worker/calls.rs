@@ -1,37 +1,35 @@
-//! What messages of workers are for, and whom they go to: calls and their replies, steps, subscriptions, outboxes.
-//!
-//! Before: commands that send. After: the host, which delivers. Plain data, which messages and workers are stored with.
+//! Message metadata: call ids, idempotency keys, request options, intents and targets. All of these types are stored.
 
 use serde::{Deserialize, Serialize};
 
 use crate::commands::options::Backoff;
 use crate::data::Address;
 
-/// Names a call in all of a cluster: what a reply carries to find who waits for it.
+/// The cluster-wide id of a call, which its reply carries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct CallId {
-    /// The run that calls.
+    /// The id of the calling run.
     pub run: [u8; 16],
-    /// Calls of that run before it.
+    /// The sequence number of the call within that run. Its high bits are flags.
     pub number: u64,
 }
 
 impl CallId {
-    /// Stands for the client of a message that came from outside.
+    /// A placeholder for the external client that sent a message.
     pub const CLIENT: CallId = CallId {
         run: [0; 16],
         number: 0,
     };
 
-    /// The mark in the number of a call whose question may come again, because no reply came in time.
+    /// Set if the request may be resent after a timeout.
     const ASKS_AGAIN: u64 = 1 << 62;
-    /// The mark in the number of a call where the script says what is done if there is no reply.
+    /// Set if the script handles a missing reply.
     const HEARS_REFUSALS: u64 = 1 << 61;
-    /// The mark of a question that its worker has answered. Only that worker's state has it.
+    /// Set once the callee has replied. It occurs only in the callee's state.
     const ANSWERED: u64 = 1 << 60;
 
-    /// The number of a call, with what whoever hears the question has to know. It goes wherever the call goes, also with
-    /// the reply: so a repeat can be told from a new question, and calls that wait in any case cost nothing for it.
+    /// Adds flags to a call number. They travel with the request and the reply, so the callee deduplicates only calls
+    /// that can be retried, and other calls cost nothing extra.
     pub(crate) const fn marked(number: u64, asks_again: bool, hears_refusals: bool) -> u64 {
         match (asks_again, hears_refusals) {
             (true, _) => number | CallId::ASKS_AGAIN | CallId::HEARS_REFUSALS,
@@ -40,24 +38,24 @@ impl CallId {
         }
     }
 
-    /// Which call of its run it is.
+    /// Returns the sequence number without flags.
     pub(crate) const fn place(number: u64) -> u64 {
         number & !(CallId::ASKS_AGAIN | CallId::HEARS_REFUSALS | CallId::ANSWERED)
     }
 
-    /// Whether its question may come again.
+    /// Returns whether the request may be resent.
     #[must_use]
     pub const fn asks_again(self) -> bool {
         self.has(CallId::ASKS_AGAIN)
     }
 
-    /// Whether it is told that there is no reply also where there may be one later.
+    /// Returns whether the caller is to be notified of a missing reply, even if one could still come later.
     #[must_use]
     pub const fn hears_refusals(self) -> bool {
         self.has(CallId::HEARS_REFUSALS)
     }
 
-    /// Whether its question has its answer, as the worker that took it knows.
+    /// Returns whether the callee has replied.
     pub(crate) const fn is_answered(self) -> bool {
         self.has(CallId::ANSWERED)
     }
@@ -66,7 +64,7 @@ impl CallId {
         self.number & mark != 0 && self.client_message().is_none()
     }
 
-    /// The same where its worker has answered it.
+    /// Returns the id with the `ANSWERED` flag.
     pub(crate) const fn answered(self) -> CallId {
         CallId {
             run: self.run,
@@ -74,7 +72,7 @@ impl CallId {
         }
     }
 
-    /// The call as its caller knows it.
+    /// Returns the id as the caller knows it, without the `ANSWERED` flag.
     pub(crate) const fn asked(self) -> CallId {
         match self.is_answered() {
             true => CallId {
@@ -85,7 +83,7 @@ impl CallId {
         }
     }
 
-    /// The client of a message with this id, who may wait for a reply to it.
+    /// Returns the id that represents the client of a message, which may be waiting for a reply.
     #[must_use]
     pub const fn of_client(message: [u8; 16]) -> CallId {
         CallId {
@@ -94,7 +92,7 @@ impl CallId {
         }
     }
 
-    /// The message whose client it stands for.
+    /// Returns the id of the message if this id represents its client.
     pub(crate) const fn client_message(self) -> Option<[u8; 16]> {
         match self.number {
             u64::MAX => Some(self.run),
@@ -103,29 +101,29 @@ impl CallId {
     }
 }
 
-/// Names a step: what a worker wants of a service. A step that is repeated has the same.
+/// The idempotency key of a request to a service. A repeated step has the same key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct StepKey(pub [u8; 16]);
 
-/// How a call wants a service to be asked.
+/// The options with which the host sends a request to a service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Terms {
-    /// The step.
+    /// The idempotency key.
     pub key: StepKey,
-    /// Counts the questions of the call, from 1.
+    /// The number of this attempt, from 1.
     pub attempt: u32,
-    /// Whether an earlier call may have asked for the same step.
+    /// Whether an earlier call may have used the same key.
     pub may_repeat: bool,
-    /// How often the service is asked at most; none: until the time is over.
+    /// The maximum number of attempts. `None` retries until the deadline.
     pub attempts: Option<u32>,
-    /// The rest after an error that may pass.
+    /// The backoff after a retryable error.
     pub backoff: Option<Backoff>,
-    /// When nobody waits any more, in milliseconds since 1970; none: as long as the host says.
+    /// The deadline in milliseconds since 1970. `None` uses the host's default.
     pub until_ms: Option<u64>,
 }
 
-/// Whether an error of this code may pass, so that the same request is worth another try: on the bus, over HTTP, in
-/// tests. 409 says to a repeat that the first request is still at work.
+/// Returns whether an error status is retryable, for the bus, HTTP and tests alike. For a repeated request, 409 means
+/// that the first one is still in progress.
 pub const fn may_pass(status: u16, is_repeat: bool) -> bool {
     match status {
         408 | 425 | 429 => true,
@@ -135,42 +133,42 @@ pub const fn may_pass(status: u16, is_repeat: bool) -> bool {
     }
 }
 
-/// What a message is for. Variants are only ever appended: messages are stored.
+/// The kind of a message. Messages are stored, so variants must only be appended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum Intent {
-    /// It says something.
+    /// A one-way message.
     #[default]
     Tell,
-    /// It asks: the call waits for a reply.
+    /// A call that waits for a reply.
     Ask(CallId),
-    /// It is the reply to a call.
+    /// The reply to a call.
     Answer(CallId),
-    /// It asks a source to tell what the body names, now and whenever it changes.
+    /// Subscribes to the part of a source that the body names.
     Subscribe(CallId),
-    /// It asks a source to tell no more.
+    /// Cancels a subscription.
     Unsubscribe(CallId),
-    /// It tells what a source has become, at a step of the source.
+    /// An update from a source, with the source's step number.
     Emit(CallId, u64),
-    /// It says something, perhaps to a service.
+    /// A one-way message that may be for a service.
     Step(StepKey),
-    /// It asks, perhaps a service.
+    /// A call that may be for a service.
     Request(CallId, Terms),
-    /// The call has ended: nobody waits for a reply.
+    /// Withdraws a call, whose reply is no longer awaited.
     Withdraw(CallId),
-    /// It says something, perhaps to a service, that an earlier try may have said.
+    /// Like `Step`, but an earlier try may have sent it already.
     Repeat(StepKey),
-    /// It tells how far a service has come with what the call asked.
+    /// A progress report for a call.
     Progress(CallId),
-    /// It tells who asked a service what came of an attempt: for history, no script sees it.
+    /// The outcome of one attempt of a request, for the caller's history. Scripts never see it.
     Report,
-    /// It says something to a run that there is, and starts none.
+    /// A one-way message for an existing run. It never starts one.
     Existing,
-    /// It has begun the run that it waits for, and begins no other. As `Tell`, or as `Ask` with its call.
+    /// A `Tell`, or an `Ask` with its call, that has already started a run and must not start another.
     Began(Option<CallId>),
 }
 
 impl Intent {
-    /// The call that waits for a reply to it.
+    /// Returns the call that waits for a reply to this message.
     pub fn asks(self) -> Option<CallId> {
         match self {
             Intent::Ask(call) | Intent::Request(call, _) => Some(call),
@@ -179,7 +177,7 @@ impl Intent {
         }
     }
 
-    /// The same once it has begun a run.
+    /// Marks the message as having started a run.
     #[must_use]
     pub fn having_begun(self) -> Intent {
         match self {
@@ -188,7 +186,7 @@ impl Intent {
         }
     }
 
-    /// The same as if it had begun none.
+    /// Reverts `having_started_run`.
     #[must_use]
     pub fn anew(self) -> Intent {
         match self {
@@ -197,7 +195,7 @@ impl Intent {
         }
     }
 
-    /// The same for a worker, which needs no key and no terms.
+    /// Removes the idempotency key and request options, for delivery to a worker.
     #[must_use]
     pub fn to_worker(self) -> Intent {
         match self {
@@ -208,20 +206,19 @@ impl Intent {
     }
 }
 
-/// Where a message goes.
+/// The destination of a message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Target {
     /// The output of a root instance, which its host publishes.
     Outbox,
-    /// An instance (with a key) or a name (without).
+    /// An instance (with a key) or a name (without one).
     Address(Address),
 }
 
-/// What the name of an outbox begins with. No worker or service has such a name.
+/// The prefix of an outbox address. No worker or service name has it.
 pub const OUTBOX_PREFIX: &str = "outbox:";
 
-/// The address that stands for the output of a root instance where it is kept or sent: a message to it
-/// is published as that instance's output.
+/// Returns the address of a root instance's outbox. A message to it is published as that instance's output.
 pub fn outbox_of(root: &Address) -> Address {
     Address {
         name: format!("{OUTBOX_PREFIX}{}", root.name),
@@ -229,16 +226,16 @@ pub fn outbox_of(root: &Address) -> Address {
     }
 }
 
-/// What the key of a gate begins with: there runs of a worker wait until they may begin.
+/// The key prefix of a limiter, at which the runs of a worker wait for permission to start.
 pub const GATE_PREFIX: &str = "~limit:";
 
-/// The gate of an instance's worker.
+/// Returns the address of the limiter of an instance's worker.
 pub(crate) fn gate_of(instance: &Address) -> Address {
     let key = format!("{GATE_PREFIX}{}", instance.name);
     Address::keyed(instance.name.clone(), key)
 }
 
-/// Whether an address stands for the output of a root instance.
+/// Returns whether an address is the outbox of a root instance.
 pub(crate) fn is_outbox_of(address: &Address, root: &Address) -> bool {
     address.name.strip_prefix(OUTBOX_PREFIX) == Some(&root.name) && address.key == root.key
 }

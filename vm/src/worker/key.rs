@@ -1,9 +1,9 @@
-//! The key of an instance, from a value that a script gives; and that of a child.
+//! Instance keys, from script values and for spawned children.
 
 use crate::data::{Data, describe};
 use crate::error::ScriptError;
 
-/// A key from a value: a string, or an integer as its digits.
+/// Converts a non-empty string or a safe integer to an instance key.
 pub fn key_text(value: &Data) -> Result<String, ScriptError> {
     match value {
         Data::Text(text) if !text.is_empty() => return Ok(text.to_string()),
@@ -17,10 +17,9 @@ pub fn key_text(value: &Data) -> Result<String, ScriptError> {
     Err(ScriptError::bad_key(&describe(value)))
 }
 
-/// What a child key begins with.
 const CHILD_KEY_PREFIX: char = '~';
 
-/// The key of the child number `spawn` of a run: `~` and 32 hexadecimal digits.
+/// Returns the key of child number `spawn` of a run: `~` and 32 hexadecimal digits.
 pub(crate) fn child_key(run: &[u8; 16], spawn: u64) -> String {
     let mut hasher = blake3::Hasher::new_derive_key("troupe child key 1");
     hasher.update(run);

@@ -1,7 +1,7 @@
-//! A worker between two turns: a plain value that can be stored, moved and resumed.
+//! The state of a run between turns: a plain value that can be stored, migrated and resumed.
 //!
-//! `turn` is the only thing that changes it; `snapshot` writes and reads it. Its size depends on what
-//! is open at its wait, never on its age. Mailbox, history and restarts are left to its host.
+//! Its size depends on the blocks that are open at its wait, never on its age. The host manages its mailbox, history
+//! and restarts.
 
 mod asked;
 mod calls;
@@ -36,36 +36,36 @@ pub(crate) use undos::Undo;
 pub(crate) use unresolved::Site;
 pub use unresolved::{Unresolved, UnresolvedKind};
 
-/// Who an instance is: its address, and the id of this run.
+/// The identity of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
     /// `NAME/KEY`; the key is always present.
     pub address: Address,
-    /// The id of this run; new for each life of the instance.
+    /// The id of this run, which is new for each run of the instance.
     pub run: [u8; 16],
 }
 
-/// The value of a `withState` block that outlives its run.
+/// The value of a `withState` block that the next run inherits.
 #[derive(Clone, Debug, PartialEq)]
 pub struct KeptState {
-    /// The block's name by `as`, where it has one.
+    /// The block's `as` name, if any.
     pub name: Option<String>,
     /// Its value.
     pub value: Data,
 }
 
-/// Why a worker could not be made.
+/// The reason why a run cannot be created.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WorkerError {
     /// The program has no worker of that name.
     #[error("the program has no worker `{name}`")]
     UnknownWorker {
-        /// The name that was asked for.
+        /// The given name.
         name: String,
     },
 }
 
-/// One run of an instance between two turns.
+/// The state of one run between turns.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Worker {
     pub(crate) definition: WorkerIndex,
@@ -73,23 +73,22 @@ pub struct Worker {
     pub(crate) phase: Phase,
     pub(crate) config: Data,
     pub(crate) outbox: Option<Address>,
-    /// One, until commands that run side by side open more: each behind the one that opened it and
-    /// before those that were opened later, so that their order is that of the text.
+    /// The root branch and its concurrent descendants, in depth-first source order.
     pub(crate) branches: Vec<Branch>,
-    /// Children started so far; part of a child's key.
+    /// The number of children spawned, from which child keys derive.
     pub(crate) spawns: u64,
-    /// Timers set so far; a timer's number within the run.
+    /// The number of timers set, which is the next timer's number.
     pub(crate) timers: u64,
-    /// Calls made so far; a call's number within the run.
+    /// The number of calls and subscriptions, which is the next one's number.
     pub(crate) calls: u64,
     pub(crate) step: u64,
-    /// Places in the script, ascending, that services know under other numbers: from before it took this program.
+    /// The instructions whose step ids differ from their indices after a migration, with those ids. Sorted.
     pub(crate) places: Vec<(u32, u32)>,
-    /// None unless a saga has undone steps or left some in doubt.
+    /// `None` unless a saga has undone steps or left some unresolved.
     pub(crate) sagas: Option<Box<SagaRecords>>,
 }
 
-/// What a run keeps about its side effects besides the undos of its sagas.
+/// A run's records of its side effects, other than the undos of its sagas.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct SagaRecords {
     pub(crate) renewals: Renewals,
@@ -98,43 +97,41 @@ pub(crate) struct SagaRecords {
     pub(crate) has_lost_keys: bool,
 }
 
-/// Where a run is in its life.
+/// The lifecycle phase of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Phase {
-    /// Made, not started.
+    /// Created, but not started.
     New,
-    /// Waits for a message or a timer.
+    /// Waiting for input.
     Waiting,
-    /// Completed, failed or killed: no input does anything.
+    /// Completed, failed or killed.
     Ended,
 }
 
-/// A thread of control: where it is, which blocks it has opened, and what they keep.
+/// A thread of control, with its position, its open blocks and their values.
 #[derive(Debug, PartialEq, Default, Serialize, Deserialize)]
 pub(crate) struct Branch {
     pub(crate) instruction: u32,
-    /// The blocks that it has opened and not left, outermost first. A few take no memory of their own.
+    /// The blocks that it has entered and not left, outermost first.
     pub(crate) frames: SmallVec<[BlockIndex; 4]>,
-    /// One value for each of them that keeps one.
+    /// One value for each open block that has a handle.
     pub(crate) stack: Vec<Slot>,
-    /// What it waits for.
     pub(crate) wait: Wait,
-    /// What its open sagas undo when they fail, in the order in which it was done: those of an inner saga
-    /// behind those of an outer one.
+    /// The undos of its open sagas in recording order, so those of an inner saga follow those of an outer one.
     pub(crate) undos: Vec<Undo>,
-    /// The branch inside whose blocks it runs, which comes before it in the list.
+    /// The index of its parent branch, which precedes it.
     pub(crate) parent: Option<u32>,
-    /// What it has asked of services. Snapshots keep it behind everything else.
+    /// Snapshots encode this separately, after all branches.
     #[serde(skip)]
     pub(crate) asked: Asked,
-    /// The cancelled children that must end before it continues, with the numbers of their calls. Snapshots store them in
-    /// their extension.
+    /// The cancelled children that must end before it continues, with the numbers of their calls. Snapshots store them
+    /// in their extension.
     #[serde(skip)]
     pub(crate) cancelled: Vec<(u64, Address)>,
 }
 
 impl Clone for Branch {
-    /// A copy is made to be run: it has room for what a turn most often opens, a message.
+    /// Reserves one extra stack slot, because a turn clones a branch to run it and usually pushes a message.
     fn clone(&self) -> Branch {
         Branch {
             instruction: self.instruction,
@@ -149,7 +146,7 @@ impl Clone for Branch {
     }
 }
 
-/// A copy that can take one more without another allocation.
+/// Copies a slice into a vector with one spare slot.
 fn with_room<T: Clone>(items: &[T]) -> Vec<T> {
     let mut copy = Vec::with_capacity(items.len() + 1);
     copy.extend_from_slice(items);
@@ -157,7 +154,7 @@ fn with_room<T: Clone>(items: &[T]) -> Vec<T> {
 }
 
 impl Branch {
-    /// What it counts for in the limit of a worker's state.
+    /// Returns the bytes that it counts towards the state size limit.
     pub(crate) fn kept_bytes(&self) -> u64 {
         let undos = self.undos.last().map_or(0, |undo| undo.total_bytes);
         let slots = self.stack.iter();
@@ -165,66 +162,66 @@ impl Branch {
     }
 }
 
-/// What a branch waits for between two turns.
+/// The event that a branch waits for.
 #[derive(Clone, Debug, PartialEq, Default, Serialize, Deserialize)]
 pub(crate) enum Wait {
-    /// Nothing: it is to be run, or the run has not begun or is over.
+    /// None: the branch can run, or the run has not started or has ended.
     #[default]
     Ready,
-    /// The branches that it has opened.
+    /// The end of its child branches.
     Branches,
-    /// A message that is offered to it, or the timer that ends its patience.
+    /// A matching message, or its timeout.
     Message { timer: Option<u64> },
-    /// A timer; messages are kept for it.
+    /// A timer. Messages stay in the mailbox.
     Time { timer: u64 },
-    /// The reply to a call, or the timer of its time; messages are kept for it.
+    /// The reply to a call, or its timeout. Messages stay in the mailbox.
     Reply {
         call: PendingCall,
         timer: Option<u64>,
     },
-    /// A value that matches, of the source of this subscription; messages are kept for it.
+    /// A matching value from a subscription, or its timeout. Messages stay in the mailbox.
     Value { watch: u64, timer: Option<u64> },
-    /// What its sources tell: it is a reactive function.
+    /// An update from any source of a reactive function.
     Sources(Box<Knowledge>),
-    /// The branches inside it that it has given up: their sagas undo what they did. How it goes on then.
+    /// The undos of the child branches that it has abandoned. It then performs this exit.
     Undone(Box<Leaving>),
-    /// Nothing: it was given up. Its sagas undo what they did when its turn has come.
+    /// Its turn to run its undos, because it was abandoned.
     GivenUp,
-    /// Its cancelled children. The run then ends with this result or failure.
+    /// The end of its cancelled children. The run then ends with this result or failure.
     Ending(Box<Leaving>),
 }
 
-/// How a branch goes on when those that it has given up have undone what they did.
+/// An exit that a branch postpones until its abandoned descendants have run their undos.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Leaving {
-    /// Where it stands: a race is over.
+    /// Continue at the join, because a race has ended.
     Join,
-    /// Behind a block.
+    /// Leave a block.
     Exit(BlockIndex),
-    /// With the next round of a loop.
+    /// Start the next iteration of a loop.
     Round(BlockIndex),
-    /// Without an item, which has ended with this value.
+    /// End a loop item with this value.
     Item(BlockIndex, Data),
-    /// With a failure, which is for what stands around the block. Without one the whole run fails.
+    /// Propagate a failure beyond a block. Without a block, the run fails.
     Failure(Option<BlockIndex>, ScriptError),
-    /// With the end of the run and its result.
+    /// Complete the run with this result.
     Complete(Data),
 }
 
-/// A call that waits.
+/// A call that waits for its reply.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct PendingCall {
     /// Its number within the run.
     pub(crate) number: u64,
-    /// How often it was sent.
+    /// The number of times it was sent.
     pub(crate) attempts: u32,
-    /// Whether it rests before it is sent again.
+    /// Whether it is in the backoff before a retry.
     pub(crate) rests: bool,
-    /// What is sent again, where the command says so.
+    /// The request to resend, if the call has `retry`.
     pub(crate) question: Option<Box<Question>>,
 }
 
-/// What a call says, and to whom.
+/// The target and message of a call.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Question {
     pub(crate) to: Target,
@@ -232,7 +229,7 @@ pub(crate) struct Question {
 }
 
 impl Wait {
-    /// Whether anything from outside can end it.
+    /// Returns whether an input can end the wait directly.
     pub(crate) fn is_for_input(&self) -> bool {
         !matches!(
             self,
@@ -240,7 +237,7 @@ impl Wait {
         )
     }
 
-    /// The timer that ends the wait, where there is one.
+    /// Returns the timer that ends the wait, if any.
     pub(crate) fn timer(&self) -> Option<u64> {
         match self {
             Wait::Ready
@@ -256,7 +253,7 @@ impl Wait {
         }
     }
 
-    /// The timers that it has set.
+    /// Iterates over its timers, including those of clock sources.
     pub(crate) fn timers(&self) -> impl Iterator<Item = u64> {
         let clocks = match self {
             Wait::Sources(knowledge) => knowledge.sources.as_slice(),
@@ -267,62 +264,62 @@ impl Wait {
     }
 }
 
-/// What an open block keeps. Addresses are data, so that functions can be given them without a copy.
+/// The value of an open block. Addresses are stored as `Data`, so functions can use them without a copy.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Slot {
     State(Data),
-    /// The sender is an address, or `undefined` for a message from outside; `call` is its call that
-    /// waits for a reply.
+    /// `sender` is an address, or `undefined` for an external message. `call` is the sender's pending call.
     Message {
         body: Data,
         sender: Data,
         call: Option<CallId>,
     },
-    /// An address.
+    /// The address of a child.
     Child(Data),
-    /// Of an attempt.
+    /// The failure count of an attempt.
     Attempt {
         failures: u32,
     },
-    /// What an attempt failed with.
+    /// The error passed to an `otherwise` block.
     Failure(Data),
-    /// An array, and the place of the item that a loop over it has come to.
+    /// The array of a loop, and the index of the current item.
     Items {
         items: Data,
         at: u32,
     },
-    /// Of a saga: what it fails with, while its undos run.
+    /// The failure of a saga, while its undos run.
     Saga {
         failure: Option<Box<ScriptError>>,
     },
-    /// Of items that run at a time: those from `next` on wait. In the place of each before it is what it gave.
+    /// The array of a concurrent loop. Items from `next` have not started, and each finished item is replaced by its
+    /// result.
     Results {
         items: Vec<Data>,
         next: u32,
     },
-    /// One of those items, and its place among them.
+    /// One item of a concurrent loop, and its index.
     Item {
         value: Data,
         at: u32,
     },
-    /// The address of a child whose end is the reply to a call, and that end where it has come already.
+    /// The address of a child whose result is awaited, and that result once it has arrived.
     Called {
         child: Data,
         call: u64,
         end: Option<Data>,
     },
-    /// Only in an undo: the value at the same position of an earlier undo of the branch.
+    /// Only in an undo: a reference to the value at the same position in an earlier undo of the branch.
     Shared {
         undo: u32,
-        /// Of a loop: the item that it had come to.
+        /// For a loop: the index of the current item.
         item: u32,
-        /// Whether it is a state that has changed since, which the undo does not read.
+        /// Whether it is a state that has changed since. The undo does not read it.
         is_stale: bool,
     },
 }
 
 impl Slot {
-    /// The size of its value.
+    /// Returns the size of its value.
     fn size_bytes(&self) -> u64 {
         match self {
             Slot::State(value)
@@ -339,7 +336,7 @@ impl Slot {
         }
     }
 
-    /// What an undo keeps of it: it begins no items, and waits for no end.
+    /// Returns the copy that an undo stores, without pending items or awaited results.
     pub(crate) fn for_undo(&self) -> Slot {
         match self {
             Slot::Results { .. } => Slot::Results {
@@ -351,7 +348,7 @@ impl Slot {
         }
     }
 
-    /// What it counts for in the limit of a worker's state.
+    /// Returns the bytes that it counts towards the state size limit.
     pub(crate) fn kept_bytes(&self) -> u64 {
         match self {
             Slot::State(value) | Slot::Items { items: value, .. } | Slot::Item { value, .. } => {
@@ -365,7 +362,7 @@ impl Slot {
         }
     }
 
-    /// The call whose reply is the end of a child, as long as that has not come.
+    /// Returns the call number and address of a child whose result has not arrived.
     pub(crate) fn awaited(&self) -> Option<(u64, &Address)> {
         match self {
             Slot::Called {
@@ -378,7 +375,7 @@ impl Slot {
     }
 }
 
-/// The values of the open `withState` blocks of some branches, outermost first.
+/// Returns the values of the open `withState` blocks of some branches, outermost first.
 pub(crate) fn open_states(branches: &[Branch]) -> Vec<Data> {
     let slots = branches.iter().flat_map(|branch| &branch.stack);
     let states = slots.filter_map(|slot| match slot {
@@ -388,13 +385,13 @@ pub(crate) fn open_states(branches: &[Branch]) -> Vec<Data> {
     states.collect()
 }
 
-/// The children whose ends some branches wait for, or are to wait for later, with the numbers of the calls.
+/// Iterates over the children whose results have not arrived, with the numbers of their calls.
 pub(crate) fn awaited(branches: &[Branch]) -> impl Iterator<Item = (u64, &Address)> {
     let slots = branches.iter().flat_map(|branch| &branch.stack);
     slots.filter_map(Slot::awaited)
 }
 
-/// The item at a place of an array.
+/// Returns the item at an index of an array.
 pub(crate) fn item_of(items: &Data, at: u32) -> Option<&Data> {
     match items {
         Data::Array(array) => array.items().get(at as usize),
@@ -402,7 +399,7 @@ pub(crate) fn item_of(items: &Data, at: u32) -> Option<&Data> {
     }
 }
 
-/// What a run has had so far, in number.
+/// The counters of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counts {
     /// Children.
@@ -416,7 +413,7 @@ pub struct Counts {
 }
 
 impl Counts {
-    /// What is left of it without `other`; none where that has more of something.
+    /// Subtracts `other`. Returns `None` if any counter would become negative.
     #[must_use]
     pub fn without(self, other: Counts) -> Option<Counts> {
         Some(Counts {
@@ -429,7 +426,7 @@ impl Counts {
 }
 
 impl Worker {
-    /// A run that has not started. Its first input is `Start`.
+    /// Creates a run. Its first input must be `Start` or `Restart`.
     pub fn new(program: &Program, worker: &str, identity: Identity) -> Result<Worker, WorkerError> {
         let definition = program
             .index_of(worker)
@@ -452,45 +449,44 @@ impl Worker {
         })
     }
 
-    /// Who it is.
+    /// Returns its address and run id.
     pub fn identity(&self) -> &Identity {
         &self.identity
     }
 
-    /// The name of its definition in the program: that of its address.
+    /// Returns the name of its worker.
     pub fn name(&self) -> &str {
         &self.identity.address.name
     }
 
-    /// Where it is in its life.
+    /// Returns its lifecycle phase.
     pub fn phase(&self) -> Phase {
         self.phase
     }
 
-    /// What it was started with.
+    /// Returns the `config` with which it was started.
     pub fn config(&self) -> &Data {
         &self.config
     }
 
-    /// Where its output goes, unless it is the root whose output the host publishes.
+    /// Returns the destination of its output, or `None` for a root instance, whose output the host publishes.
     pub fn outbox(&self) -> Option<&Address> {
         self.outbox.as_ref()
     }
 
-    /// Turns so far.
+    /// Returns the number of turns so far.
     pub fn step(&self) -> u64 {
         self.step
     }
 
-    /// Whether a message can be given to it now. False before its start, in a delay or call (the mailbox
-    /// keeps the message) and after its end.
+    /// Returns whether a branch is waiting for a message. Otherwise, messages must stay in the mailbox.
     pub fn accepts_messages(&self) -> bool {
         let waits = |branch: &Branch| matches!(branch.wait, Wait::Message { .. });
         self.phase == Phase::Waiting && self.branches.iter().any(waits)
     }
 
-    /// What its end leaves undone: steps of open sagas that only a failure would undo, also those that it undoes now, and
-    /// the children that it has started, of which some may have ended.
+    /// Returns the number of saga steps that have not been undone, including undos in progress, and the number of
+    /// children that it has spawned, some of which may have ended.
     pub fn leaves(&self) -> (usize, u64) {
         let undos = self.branches.iter().map(|branch| branch.undos.len());
         let slots = self.branches.iter().flat_map(|branch| &branch.stack);
@@ -498,13 +494,13 @@ impl Worker {
         (undos.sum::<usize>() + begun.count(), self.spawns)
     }
 
-    /// The children whose ends it waits for: they are cancelled when it ends.
+    /// Returns the children whose results it awaits. They are cancelled when it ends.
     pub fn awaited_children(&self) -> Vec<Address> {
         let children = awaited(&self.branches);
         children.map(|(_, child)| child.clone()).collect()
     }
 
-    /// Whether it has not begun, because as many runs work as its `limit` allows.
+    /// Returns whether it is waiting for a slot under its worker's `limit`.
     pub fn waits_for_place(&self, program: &Program) -> bool {
         let code = program
             .definition(self.definition)
@@ -521,21 +517,21 @@ impl Worker {
         matches!(target, Some(Operand::Gate)) && matches!(branch.wait, Wait::Reply { .. })
     }
 
-    /// Whether it is undoing the steps of a saga, or waits for a cancelled child that is.
+    /// Returns whether it is undoing the steps of a saga, or waits for a cancelled child that is.
     pub fn undoes(&self) -> bool {
         let mut slots = self.branches.iter().flat_map(|branch| &branch.stack);
         slots.any(|slot| matches!(slot, Slot::Saga { failure: Some(_) }))
             || self.cancelled_children().next().is_some()
     }
 
-    /// The cancelled children whose ends it waits for, with the numbers of their calls.
+    /// Iterates over the cancelled children that it waits for, with the numbers of their calls.
     pub(crate) fn cancelled_children(&self) -> impl Iterator<Item = (u64, &Address)> {
         let cancelled = self.branches.iter().flat_map(|branch| &branch.cancelled);
         cancelled.map(|(call, child)| (*call, child))
     }
 
-    /// The addresses that its last `most` children may have, the latest first: each is that of one of the workers which
-    /// its script spawns. Those whose ends it waits for are left out.
+    /// Returns the possible addresses of its last `most` children, latest first, excluding awaited children. The run
+    /// does not store which worker each child is, so there is one candidate for each worker that the script spawns.
     pub fn children(&self, program: &Program, most: u64) -> Vec<Address> {
         let Some(definition) = program.definition(self.definition) else {
             return Vec::new();
@@ -558,12 +554,12 @@ impl Worker {
         children.filter(|child| !awaited.contains(&child)).collect()
     }
 
-    /// The timers that it waits for: of delays, and of waits that give up after a time.
+    /// Iterates over its timers.
     pub fn timers(&self) -> impl Iterator<Item = u64> {
         self.branches.iter().flat_map(|branch| branch.wait.timers())
     }
 
-    /// The subscriptions that it has: of waits for a value, and of a reactive function.
+    /// Iterates over its subscriptions.
     pub fn watches(&self) -> impl Iterator<Item = CallId> {
         let run = self.identity.run;
         let numbers = self.branches.iter().flat_map(|branch| match &branch.wait {
@@ -574,12 +570,12 @@ impl Worker {
         numbers.map(move |number| CallId { run, number })
     }
 
-    /// The values of the open `withState` blocks, outermost first.
+    /// Returns the values of the open `withState` blocks, outermost first.
     pub fn open_states(&self) -> Vec<Data> {
         open_states(&self.branches)
     }
 
-    /// The open `withState` blocks that have a name by `as`, outermost first.
+    /// Returns the open `withState` blocks that are named with `as`, outermost first.
     pub fn named_states(&self, program: &Program) -> Vec<(String, Data)> {
         let states = self.kept_states(program).into_iter();
         states
@@ -587,8 +583,7 @@ impl Worker {
             .collect()
     }
 
-    /// The open `withState` blocks, outermost first: what the next run of a daemon begins with when this one
-    /// has failed.
+    /// Returns the open `withState` blocks, outermost first. A daemon's next run inherits them after a failure.
     pub fn kept_states(&self, program: &Program) -> Vec<KeptState> {
         let Some(definition) = program.definition(self.definition) else {
             return Vec::new();
@@ -611,7 +606,7 @@ impl Worker {
         kept
     }
 
-    /// What those who read a part of it are told. A state that is not open is `undefined`.
+    /// Returns the encoded update for the subscribers of a part. A state that is not open is `undefined`.
     pub fn told(&self, program: &Program, part: &Part, limits: &Limits) -> Data {
         let wait = self.branches.first().map(|branch| &branch.wait);
         match (part, wait) {
@@ -642,8 +637,8 @@ impl Worker {
         }
     }
 
-    /// Of a reactive function: its result as people see it, `{ value }` or `{ error }`, or neither as long as
-    /// it waits for its sources, which are `sources` with their versions.
+    /// For a reactive function, returns its result for clients: `{ value }` or `{ error }`, plus `sources` with their
+    /// versions. It has neither until the first result is computed.
     pub fn shown_result(&self) -> Option<Data> {
         match self.branches.first().map(|branch| &branch.wait) {
             Some(Wait::Sources(knowledge)) => Some(knowledge.shown()),
@@ -656,7 +651,7 @@ impl Worker {
         definition.is_some_and(|definition| definition.options.reactive)
     }
 
-    /// The file and the place in it of the command at which it waits.
+    /// Returns the file and position of the command at which it waits.
     pub fn waits_at<'p>(&self, program: &'p Program) -> Option<(&'p Source, Position)> {
         let definition = program.definition(self.definition)?;
         let waits = |branch: &&Branch| branch.wait.is_for_input();
@@ -666,11 +661,10 @@ impl Worker {
         program.sources().locate(span.start)
     }
 
-    /// The worker as it goes on after a failure: at the wait at which the failing turn began, with the
-    /// state it had there. `self` is the worker after the turn, `before` the one before it; the counters
-    /// go on, so that a child or timer of the failing turn never has its number given again.
+    /// Returns the run as it resumes after a failure: at the wait and with the state that it had `before` the failed
+    /// turn. The counters come from `self`, the run after that turn, so that no child or timer number is reused.
     ///
-    /// After a trap this is the worker itself.
+    /// After a trap, the result equals `self`.
     pub fn resumed_at(&self, before: &Worker) -> Worker {
         Worker {
             spawns: self.spawns,
@@ -681,7 +675,7 @@ impl Worker {
         }
     }
 
-    /// How many children, timers, calls and turns it has had: what their numbers and its chance come from.
+    /// Returns its counters, from which child keys, timer and call numbers, and randomness derive.
     pub fn counts(&self) -> Counts {
         Counts {
             spawns: self.spawns,
@@ -691,7 +685,7 @@ impl Worker {
         }
     }
 
-    /// Whether it waits just as another does, whatever they have asked of services before.
+    /// Returns whether two runs are equal apart from their request trackers.
     #[must_use]
     pub fn waits_like(&self, other: &Worker) -> bool {
         let plain = |worker: &Worker| {
@@ -704,7 +698,7 @@ impl Worker {
         plain(self) == plain(other)
     }
 
-    /// A run that has not started and counts from there on, as one that goes on for another does.
+    /// Sets the counters of a new run, so that it can continue in place of another.
     #[must_use]
     pub fn counting_from(self, counts: Counts) -> Worker {
         Worker {
@@ -716,7 +710,7 @@ impl Worker {
         }
     }
 
-    /// Ends the run: what its blocks kept is dropped, except the values of open states, which `open_states` still shows.
+    /// Ends the run and clears its waits. The values of open states remain available through `open_states`.
     pub(crate) fn end(&mut self) {
         self.phase = Phase::Ended;
         for at in 0..self.branches.len() {

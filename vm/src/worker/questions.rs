@@ -1,7 +1,4 @@
-//! What a worker asks of others, and what they ask of it.
-//!
-//! Before it: a worker between two turns. After it: the host, which delivers, cancels and refuses. Leaves to others: the
-//! numbers of calls (`calls`).
+//! Lists the calls that a run has made or received and that still await a reply.
 
 use super::{CallId, Slot, Wait, Worker, awaited};
 use crate::commands::instruction::{Instruction, Operand};
@@ -10,7 +7,7 @@ use crate::program::Program;
 use crate::reactive::Source as Read;
 
 impl Worker {
-    /// The workers whose answers it waits for, as far as the script names them.
+    /// Returns the workers whose replies it waits for, if their names are constant in the script.
     pub fn asked_workers(&self, program: &Program) -> Vec<String> {
         let worker = program.definition(self.definition);
         let calls = self.branches.iter().filter(|branch| {
@@ -32,7 +29,7 @@ impl Worker {
         names.collect()
     }
 
-    /// The calls whose replies it waits for, or is to wait for later.
+    /// Iterates over its calls that have no reply yet, including those for the results of children.
     pub fn calls(&self) -> impl Iterator<Item = CallId> {
         let run = self.identity.run;
         let waits = self
@@ -48,7 +45,7 @@ impl Worker {
         numbers.map(move |number| CallId { run, number })
     }
 
-    /// Whether it has taken the question of a call and may still answer it.
+    /// Returns whether it has received a call and can still reply to it.
     pub fn holds(&self, call: CallId) -> bool {
         let mut slots = self.branches.iter().flat_map(|branch| &branch.stack);
         slots.any(
@@ -56,7 +53,7 @@ impl Worker {
         )
     }
 
-    /// The questions of other workers that it has taken and not answered.
+    /// Iterates over the calls that it has received from other workers and not replied to.
     pub fn unanswered(&self) -> impl Iterator<Item = (CallId, &Address)> {
         let slots = self.branches.iter().flat_map(|branch| &branch.stack);
         slots.filter_map(|slot| match slot {
@@ -69,14 +66,14 @@ impl Worker {
         })
     }
 
-    /// Whether it waits for the end of a child by this call.
+    /// Returns whether this call awaits the result of a child.
     pub(crate) fn calls_child(&self, call: CallId) -> bool {
         let mut awaited = awaited(&self.branches);
         call.run == self.identity.run && awaited.any(|(number, _)| number == call.number)
     }
 
-    /// The calls of services whose replies it waits for, or waited for when it ended, the questions of a reactive
-    /// function that have no answer yet, and the children whose ends it waits for.
+    /// Returns its pending requests to services (also after the run has ended), the pending effects of a reactive
+    /// function, and the children that it waits for.
     pub fn requests(&self) -> Vec<(CallId, Address)> {
         let run = self.identity.run;
         let calls = self.branches.iter();
@@ -98,8 +95,7 @@ impl Worker {
         calls.chain(questions).chain(children).collect()
     }
 
-    /// The questions to services that it keeps as sources, where it is a reactive function, and whether an
-    /// answer has come.
+    /// For a reactive function, returns its effects and whether each has a reply.
     pub fn effects(&self) -> Vec<(CallId, Read, bool)> {
         let run = self.identity.run;
         let Some(Wait::Sources(knowledge)) = self.branches.first().map(|branch| &branch.wait)

@@ -1,5 +1,5 @@
-//! The steps that a saga has undone inside an open `attempt`. A retry repeats them under new idempotency keys, and
-//! every other step under the key that it had.
+//! Tracks the steps that a saga has undone inside an open `attempt`. A retry repeats them under new idempotency keys,
+//! and every other step under its original key.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::calls::StepKey;
 
-/// Identifies one execution of a saga by the items of the loops around it.
+/// Identifies one execution of a saga by the items of its enclosing loops.
 pub(crate) type Scope = [u8; 16];
 
 /// Beyond this many entries, all steps of the open attempts get new keys instead.
@@ -15,7 +15,7 @@ const RENEWALS_MAX: usize = 20_000;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Renewals {
-    /// How often the saga around the step at a place was undone in a scope.
+    /// The number of times that a step's saga was undone, by step id and scope.
     undone: BTreeMap<(u32, Scope), u32>,
     /// How many of those times a request was not undone with its saga, by its key in the first try.
     exempt: BTreeMap<StepKey, u32>,
@@ -26,7 +26,7 @@ impl Renewals {
         self.undone.is_empty()
     }
 
-    /// Counts an undo of the steps at these places. False, and empty afterwards, if there is no room.
+    /// Counts an undo of these steps. If the table would overflow, clears it and returns false.
     pub(crate) fn renew(&mut self, places: &[u32], scope: Scope) -> bool {
         if self.undone.len() + self.exempt.len() + places.len() > RENEWALS_MAX {
             *self = Renewals::default();
@@ -39,7 +39,7 @@ impl Renewals {
         true
     }
 
-    /// How often a request was undone, given its first key, its place and the scopes that contain it.
+    /// Returns how often a request was undone, given its first key, its step id and its enclosing scopes.
     pub(crate) fn generation(&self, key: StepKey, place: u32, scopes: &[Scope]) -> u32 {
         let counts = scopes
             .iter()
@@ -48,7 +48,7 @@ impl Renewals {
         undone.saturating_sub(self.exempt.get(&key).copied().unwrap_or(0))
     }
 
-    /// Takes back so many generations of one request.
+    /// Excludes some generations from the count of one request.
     pub(crate) fn exempt(&mut self, key: StepKey, generations: u32) {
         *self.exempt.entry(key).or_default() += generations;
     }

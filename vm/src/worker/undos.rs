@@ -16,17 +16,17 @@ const SHARED_BYTES_MIN: u64 = 32;
 /// Smaller states are kept even if the undo does not read them, so that a migration can add an undo that does.
 const STALE_BYTES_MIN: u64 = 1024;
 
-/// How to undo a step of a saga.
+/// The recorded undo of a saga step.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Undo {
     pub(crate) saga: BlockIndex,
-    /// The commands that undo it.
+    /// The block with the undo's commands.
     pub(crate) block: BlockIndex,
-    /// The blocks between the saga and these commands, outermost first, as they were open.
+    /// The blocks that were open between the saga and the undo, outermost first.
     pub(crate) frames: Vec<BlockIndex>,
-    /// What they kept.
+    /// The values of those blocks.
     pub(crate) stack: Vec<Slot>,
-    /// What this undo and all before it in its branch count for in the limit of a worker's state.
+    /// The bytes that this undo and all earlier ones in its branch count towards the state size limit.
     pub(crate) total_bytes: u64,
     /// The idempotency key of the step's last request, if it is known. Snapshots store it in their extension.
     #[serde(skip)]
@@ -34,7 +34,7 @@ pub(crate) struct Undo {
 }
 
 impl Undo {
-    /// What an undo counts for by itself.
+    /// Returns the bytes that one undo counts towards the state size limit.
     pub(crate) fn own_bytes(frames: &[BlockIndex], stack: &[Slot]) -> u64 {
         const UNDO_BYTES: u64 = 64;
         const FRAME_BYTES: u64 = 8;
@@ -42,7 +42,7 @@ impl Undo {
         UNDO_BYTES + FRAME_BYTES * frames.len() as u64 + slots.sum::<u64>()
     }
 
-    /// Its values, with references replaced from the undos before it. None if a reference is invalid.
+    /// Returns its values, resolving references to earlier undos. Returns `None` if a reference is invalid.
     pub(crate) fn values(&self, earlier: &[Undo]) -> Option<Vec<Slot>> {
         let values = self.stack.iter().enumerate().map(|(position, slot)| {
             let Slot::Shared { undo, item, .. } = slot else {
@@ -60,7 +60,8 @@ impl Undo {
         values.collect()
     }
 
-    /// Whether the value at a position is a state from before the step, because the undo does not read it.
+    /// Returns whether the value at a position is an outdated state, which was shared because the undo does not read
+    /// it.
     pub(crate) fn is_stale(&self, position: usize) -> bool {
         matches!(
             self.stack.get(position),
@@ -68,8 +69,8 @@ impl Undo {
         )
     }
 
-    /// Replaces values that the previous undo has too by references. `may_be_stale` is asked about large states, with
-    /// their position and whether they have changed.
+    /// Replaces values that the previous undo also has with references. For each large state, `may_be_stale` receives
+    /// its position and whether it has changed.
     pub(crate) fn share(
         &mut self,
         earlier: &mut [Undo],
@@ -124,8 +125,8 @@ impl Undo {
     }
 }
 
-/// Whether two slots have the same value, apart from the position in a loop. If so, both get the same allocation, so
-/// that the next comparison takes constant time.
+/// Returns whether two slots have the same value, ignoring a loop's index. If so, they are made to share one
+/// allocation, so the next comparison takes constant time.
 fn unify(stored: &mut Slot, new: &Slot) -> bool {
     let (stored, new) = match (stored, new) {
         (Slot::State(stored), Slot::State(new))

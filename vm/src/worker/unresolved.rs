@@ -1,6 +1,6 @@
-//! Side effects that a run leaves in doubt: undos that failed or never ran, and requests whose outcome is unknown.
+//! Unresolved side effects: undos that failed or never ran, and requests whose outcome is unknown.
 //!
-//! Turns record them as they occur. Those of a run that is ended without a turn follow from its last state.
+//! Turns record them as they occur. If a run ends without a turn, they are derived from its last state.
 
 use std::fmt;
 use std::ops::Range;
@@ -12,9 +12,9 @@ use crate::commands::instruction::{Block, BlockKind, Instruction, Operand};
 use crate::data::Data;
 use crate::program::{Program, WorkerDefinition};
 
-/// Entries that are kept apart. Further ones are counted with an entry of the same kind and line.
+/// The maximum number of individual entries. Further ones are merged by kind and line.
 const ENTRIES_MAX: usize = 64;
-/// Bytes of an error's message that are kept.
+/// The maximum length of an entry's detail.
 const DETAIL_BYTES_MAX: usize = 300;
 
 /// Why a side effect needs attention. Variants are only ever appended: they are stored.
@@ -35,18 +35,18 @@ pub enum UnresolvedKind {
 pub struct Unresolved {
     /// Why they need attention.
     pub kind: UnresolvedKind,
-    /// The line of the step, as `FILE:LINE` in the program that the run had then.
+    /// The line of the step, as `FILE:LINE` in the program that the run had at the time.
     pub at: String,
     /// The error, or the target of the call.
     pub detail: String,
-    /// How many there are.
+    /// The number of side effects.
     pub count: u64,
-    /// The key of the request. A later answer under the same key resolves the entry.
+    /// The key of the request. A later reply under the same key resolves the entry.
     pub(crate) key: Option<StepKey>,
 }
 
 impl UnresolvedKind {
-    /// Its name in the HTTP interface.
+    /// Returns its name in the HTTP API.
     pub const fn as_str(self) -> &'static str {
         match self {
             UnresolvedKind::UndoFailed => "undo-failed",
@@ -104,7 +104,7 @@ impl Unresolved {
         }
     }
 
-    /// One entry for each kind and line.
+    /// Merges entries by kind and line.
     pub(crate) fn summary(entries: impl IntoIterator<Item = Unresolved>) -> Vec<Unresolved> {
         let mut summary = Vec::new();
         entries
@@ -127,7 +127,7 @@ impl Site<'_> {
         self.program.line_of(self.definition, self.at)
     }
 
-    /// The enclosing blocks, innermost first.
+    /// Iterates over the enclosing blocks, innermost first.
     fn blocks(&self) -> impl Iterator<Item = &Block> {
         let code = &self.definition.code;
         let around = code.blocks_around(&self.definition.layout, self.at);
@@ -137,7 +137,7 @@ impl Site<'_> {
             .filter_map(|block| code.blocks.get(block.0 as usize))
     }
 
-    /// The start of the undo that contains it.
+    /// Returns the start of the enclosing undo.
     fn undo(self) -> Option<u32> {
         let mut blocks = self.blocks();
         let undo = blocks
@@ -150,7 +150,7 @@ impl Site<'_> {
             .any(|block| matches!(block.kind, BlockKind::Saga { .. }))
     }
 
-    /// The step with an undo that contains it.
+    /// Returns the enclosing step that has an undo.
     pub(crate) fn step(self) -> Option<Range<u32>> {
         let step = self
             .definition
@@ -161,7 +161,7 @@ impl Site<'_> {
             .then_some(step)
     }
 
-    /// The target of the call that stands here.
+    /// Returns the target of the call at this position.
     fn callee(self) -> Option<String> {
         let code = &self.definition.code;
         let Instruction::ActorCall { target, .. } = code.instructions.get(self.at as usize)? else {
@@ -175,7 +175,7 @@ impl Site<'_> {
         }
     }
 
-    /// The entry for a call here that ends without a definite answer.
+    /// Returns the entry for a call at this position that ends without a definite reply.
     pub(crate) fn open_call(self, key: Option<StepKey>, why: &str) -> Option<Unresolved> {
         let detail = format!("the call to {} {why}", self.callee()?);
         let entry = match self.step() {
@@ -194,7 +194,7 @@ impl Site<'_> {
         Some(Unresolved { key, ..entry })
     }
 
-    /// The entry for a step that is left here after a part of it may have taken effect.
+    /// Returns the entry for a step that is interrupted at this position after part of it may have taken effect.
     pub(crate) fn partial_step(self) -> Option<Unresolved> {
         let step = self.step()?;
         let code = &self.definition.code;
@@ -224,14 +224,14 @@ impl Site<'_> {
             ..self
         }
         .line();
-        let detail = "the step was interrupted after a part of it had run".to_owned();
+        let detail = "the step was interrupted after part of it had run".to_owned();
         let is_partial = code
             .range(passed)
             .any(|(_, instruction)| has_succeeded(instruction));
         is_partial.then(|| Unresolved::new(UnresolvedKind::Interrupted, at, detail))
     }
 
-    /// The entry for a branch that waits here and is abandoned.
+    /// Returns the entry for a branch that is abandoned while it waits at this position.
     pub(crate) fn abandoned(self, branch: &Branch) -> Option<Unresolved> {
         match &branch.wait {
             Wait::Reply { .. } if self.callee().is_some() => {
@@ -245,12 +245,13 @@ impl Site<'_> {
 }
 
 impl Worker {
-    /// The side effects that its turns have left in doubt.
+    /// Returns the side effects that its turns have left unresolved.
     pub fn unresolved(&self) -> Vec<Unresolved> {
         Unresolved::summary(self.sagas.iter().flat_map(|sagas| sagas.unresolved.clone()))
     }
 
-    /// The further side effects that are in doubt if the run ends now without a turn, as by a kill or a restart.
+    /// Returns the additional side effects that are unresolved if the run ends now without a turn, as by a kill or a
+    /// restart.
     pub fn abandoned(&self, program: &Program) -> Vec<Unresolved> {
         let Some(definition) = program.definition(self.definition) else {
             return Vec::new();
@@ -294,7 +295,7 @@ impl Worker {
         Unresolved::summary(entries)
     }
 
-    /// Whether cancelling it would start undos, of its own or of a child.
+    /// Returns whether cancelling it would start undos, its own or a child's.
     pub fn has_work_to_undo(&self, program: &Program) -> bool {
         let has_undos = self.branches.iter().any(|branch| !branch.undos.is_empty());
         let mut children = super::awaited(&self.branches);

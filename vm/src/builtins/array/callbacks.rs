@@ -1,7 +1,6 @@
-//! Array methods that ask a function about each item: `map`, `filter`, `find`, `some`, …
+//! Array methods that call a function for each item: `map`, `filter`, `find`, `some` and others.
 //!
-//! Before: the machine. Guarantees: as ECMAScript: the length is read once, items that are gone when
-//! their turn comes are skipped, items that are added are not visited.
+//! As in ECMAScript, the length is read once, so items that the callback appends are not visited.
 
 use crate::builtins::support::{Items, array_length, callback, natives};
 use crate::data::value::Value;
@@ -91,8 +90,8 @@ fn for_each<'p>(
     Ok(Value::Undefined)
 }
 
-/// The first item whose answer is `wanted`, and its place. Items that are gone are asked about as
-/// `undefined` where `gone_too`.
+/// Returns the index and value of the first item for which the callback's truthiness equals `wanted`. Removed items are
+/// visited as `undefined` only if `visits_removed` is set.
 fn first<'p>(
     machine: &mut Machine<'p>,
     (receiver, arguments): (&Value<'p>, &[Value<'p>]),

@@ -1,7 +1,7 @@
-//! Array methods that change the array: `push`, `pop`, `shift`, `unshift`, `splice`, `reverse`, `fill`.
+//! Array methods that modify the array: `push`, `pop`, `shift`, `unshift`, `splice`, `reverse`, `fill` and
+//! `copyWithin`.
 //!
-//! Before: the machine. Guarantees: a frozen array is an error that names the copying form; work is
-//! counted by the items that move.
+//! For a frozen array they throw an error that shows the non-mutating alternative.
 
 use crate::builtins::support::{argument, array_length, mutable_array, natives, relative_index};
 use crate::data::value::{ArrayId, Value};
@@ -64,7 +64,7 @@ fn shift<'p>(
     Ok(array.remove(0))
 }
 
-/// Counts the moving of all items of an array.
+/// Charges for moving all items of an array.
 fn spend_moving<'p>(machine: &mut Machine<'p>, id: ArrayId) -> Result<(), Trap> {
     machine.spend(machine.heap.array(id).len() as u64 / 32)
 }
@@ -88,7 +88,7 @@ fn unshift<'p>(
     Ok(Value::number(array.len() as f64))
 }
 
-/// The range that `splice(start, count, …)` and `toSpliced` take out.
+/// Returns the range that `splice` and `toSpliced` remove.
 pub(super) fn spliced_range<'p>(
     machine: &mut Machine<'p>,
     arguments: &[Value<'p>],

@@ -1,6 +1,4 @@
-//! Array methods that copy with a change: `toReversed`, `toSpliced`, `with`.
-//!
-//! Before: the machine. Guarantees: the receiver, frozen or not, stays as it is.
+//! Array methods that return a modified copy: `toReversed`, `toSpliced` and `with`.
 
 use super::changing::spliced_range;
 use super::reading::copy;

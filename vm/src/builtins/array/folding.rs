@@ -1,6 +1,4 @@
-//! Array methods that fold the items into one value: `reduce`, `reduceRight`, `join`.
-//!
-//! Before: the machine. Guarantees: as ECMAScript; an empty array without a start is a `TypeError`.
+//! Array methods that combine the items into one value: `reduce`, `reduceRight` and `join`.
 
 use crate::builtins::support::{argument, array_length, callback, natives, to_string};
 use crate::data::value::Value;
@@ -83,7 +81,7 @@ fn join<'p>(
     Ok(machine.text(text))
 }
 
-/// The items in their plain forms, which an object may bring along.
+/// Joins the results of each item's `toLocaleString`.
 fn to_locale_string<'p>(
     machine: &mut Machine<'p>,
     receiver: &Value<'p>,

@@ -1,7 +1,6 @@
-//! `Array`: what makes arrays; its methods stand in one file for each kind of work.
+//! The `Array` constructor and its static functions. The submodules implement the methods.
 //!
-//! Before: the machine. Guarantees: as ECMAScript, where a hole is `undefined`; methods work on
-//! arrays only; a frozen array is read in place, and what would change it names the copying form.
+//! Unlike in ECMAScript, a hole is `undefined`, and the methods work only on arrays.
 
 mod callbacks;
 mod changing;
@@ -20,7 +19,6 @@ use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::text::Text;
 
-/// The families of this folder.
 pub(super) static FAMILIES: [&Family; 8] = [
     &FAMILY,
     &callbacks::FAMILY,

@@ -1,6 +1,4 @@
-//! Array methods that read: `at`, `slice`, `concat`, `flat`, and the iterators.
-//!
-//! Before: the machine. Guarantees: as ECMAScript; nothing recurses, however deep arrays nest.
+//! Array methods that only read: `at`, `slice`, `concat`, `flat` and the iterators.
 
 use crate::builtins::support::{Items, argument, array_length, natives, place_at, relative_index};
 use crate::data::value::Value;
@@ -47,7 +45,7 @@ fn slice<'p>(
     items.finish(machine)
 }
 
-/// Adds a range of an array to items.
+/// Appends a range of an array to `items`.
 pub(super) fn copy<'p>(
     machine: &mut Machine<'p>,
     array: &Value<'p>,
@@ -85,7 +83,7 @@ fn flat<'p>(
         value => machine.to_integer(value)?,
     };
     let mut items = Items::default();
-    // The open arrays, each with the place to go on from. Cycles end by the limits of the turn.
+    // An explicit stack of arrays and positions avoids recursion. A cycle ends at the turn's limits.
     let mut open = vec![(*receiver, 0usize)];
     while let Some((array, at)) = open.last_mut() {
         machine.spend(1)?;

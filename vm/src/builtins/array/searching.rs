@@ -1,6 +1,4 @@
-//! Array methods that look for a value: `includes`, `indexOf`, `lastIndexOf`.
-//!
-//! Before: the machine. Guarantees: as ECMAScript; each comparison is counted.
+//! Array methods that search for a value: `includes`, `indexOf` and `lastIndexOf`.
 
 use crate::builtins::support::{argument, array_length, natives, relative_index};
 use crate::data::value::{Value, same_value_zero};

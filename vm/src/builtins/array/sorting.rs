@@ -1,7 +1,7 @@
-//! `sort` and `toSorted`: one stable merge sort.
+//! `sort` and `toSorted`, implemented as a stable merge sort.
 //!
-//! Before: the machine. Guarantees: stable; any comparator ends it with some order of the same
-//! items, an inconsistent one too; without comparator by UTF-16 text; `undefined` last.
+//! Even an inconsistent comparator yields a permutation of the items. Without a comparator, items are compared as
+//! strings. `undefined` sorts last.
 
 use std::cmp::Ordering;
 
@@ -33,7 +33,7 @@ fn sort<'p>(
         "`list.toSorted(…)`, which copies",
     )?;
     let sorted = sorted(machine, receiver, comparator)?;
-    // The comparator may have changed the array meanwhile: the sorted items are put at its front.
+    // The comparator may have modified the array. The sorted items replace its first items.
     let count = sorted.len();
     let length = machine.heap.array(id).len();
     machine.charge(count.saturating_sub(length) * 16)?;
@@ -72,7 +72,7 @@ fn comparator<'p, 'a>(
     Ok(Some(comparator))
 }
 
-/// The items in order, charged.
+/// Returns the sorted items.
 fn sorted<'p>(
     machine: &mut Machine<'p>,
     array: &Value<'p>,
@@ -80,7 +80,7 @@ fn sorted<'p>(
 ) -> Result<Vec<Value<'p>>, Trap> {
     let length = machine.array_length(array).unwrap_or(0);
     machine.spend(length as u64)?;
-    // The copy of the items and the room to merge into.
+    // Charge for the copy and for the merge buffer.
     machine.charge(32 + length * 32)?;
     let mut items = Vec::with_capacity(length);
     let mut undefined = 0;
@@ -125,8 +125,7 @@ fn sorted_by_text<'p>(
     Ok(sorted.into_iter().map(|(_, item)| item).collect())
 }
 
-/// Merges runs of 1, 2, 4, … items until one run is left; takes from the left run unless the right
-/// item is to stand before it. Their places are merged, so that an item moves once.
+/// A bottom-up merge sort. It merges indices, so that each item moves only once.
 fn merge_sort<'p, T>(
     machine: &mut Machine<'p>,
     items: Vec<T>,

@@ -1,7 +1,4 @@
-//! Dates to text.
-//!
-//! Before: the machine, `String(date)`, `JSON.stringify`. Guarantees: as ECMAScript writes them in
-//! UTC; the `toLocale…` methods give the plain form.
+//! Methods that format a `Date`. They use UTC, and the `toLocale…` methods ignore the locale.
 
 use super::receiver_time;
 use crate::builtins::support::natives;

@@ -1,6 +1,4 @@
-//! Methods that read a `Date`. Those of local time are those of UTC.
-//!
-//! Before: the machine. Guarantees: NaN for an invalid date.
+//! The getters of `Date`. Local time is UTC.
 
 use super::receiver_time;
 use crate::builtins::support::natives;

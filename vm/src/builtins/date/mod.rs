@@ -1,7 +1,6 @@
-//! `Date`: construction, reading, changing, text. Local time is UTC.
+//! The `Date` constructor and its static functions. Local time is UTC.
 //!
-//! Before: the machine. Guarantees: as ECMAScript; the time of `new Date()` and `Date.now()` is that
-//! of the input, and an error at the build stage; texts are read in the ISO format only.
+//! `new Date()` and `Date.now()` return the time of the turn's input, and fail at the build stage.
 
 mod format;
 mod getters;
@@ -17,7 +16,6 @@ use crate::machine::natives::Family;
 use crate::machine::{Machine, Preferred};
 use crate::text::date::{date_text, make_date, make_day, make_time, time_clip};
 
-/// The families of this folder.
 pub(super) static FAMILIES: [&Family; 4] =
     [&FAMILY, &getters::FAMILY, &setters::FAMILY, &format::FAMILY];
 
@@ -33,7 +31,7 @@ static FAMILY: Family = Family {
     constants: &[],
 };
 
-/// The time of a date that a method was called on.
+/// Returns the time of the receiver, or throws if it is not a date.
 fn receiver_time<'p>(machine: &mut Machine<'p>, receiver: &Value<'p>) -> Result<f64, Trap> {
     match time_of(machine, receiver) {
         Some(time) => Ok(time),
@@ -107,7 +105,7 @@ fn utc<'p>(
     from_parts(machine, arguments).map(Value::number)
 }
 
-/// The time of year, month, day, hour, minute, second and millisecond.
+/// Converts year, month, day, hour, minute, second and millisecond arguments to a time.
 fn from_parts<'p>(machine: &mut Machine<'p>, parts: &[Value<'p>]) -> Result<f64, Trap> {
     let mut numbers = [f64::NAN, 0.0, 1.0, 0.0, 0.0, 0.0, 0.0];
     for (number, part) in numbers.iter_mut().zip(parts) {

@@ -1,18 +1,17 @@
-//! Reading dates in the ISO format of ECMAScript.
+//! Parses dates in ECMAScript's ISO format.
 //!
-//! Before: `new Date(text)`, `Date.parse`. Guarantees: everything else is NaN, also a day that its
-//! month does not have; a time without offset is local time, which is UTC; digits behind the
-//! millisecond are cut off.
+//! Any other format, and a day that does not exist in its month, gives NaN. A time without an offset is UTC. Digits
+//! after the milliseconds are truncated.
 
 use crate::error::Trap;
 use crate::machine::Machine;
 use crate::text::Text;
 use crate::text::date::{make_date, make_day, make_time, time_clip};
 
-/// No date is longer: `+275760-09-13T00:00:00.123456789+00:00`.
+/// An upper bound on the length of a date such as `+275760-09-13T00:00:00.123456789+00:00`.
 const LENGTH_MAX: usize = 40;
 
-/// The time of a text, NaN where it is no date.
+/// Returns the time of a date string, or NaN if it is invalid.
 pub(super) fn parse(machine: &mut Machine<'_>, text: &Text) -> Result<f64, Trap> {
     machine.spend(10)?;
     let ascii = text.as_ascii().filter(|ascii| ascii.len() <= LENGTH_MAX);
@@ -30,7 +29,7 @@ impl Reader<'_> {
         found
     }
 
-    /// Exactly `count` digits.
+    /// Reads exactly `count` digits.
     fn digits(&mut self, count: usize) -> Option<f64> {
         let digits = self.0.get(..count)?;
         if !digits.iter().all(u8::is_ascii_digit) {
@@ -54,7 +53,7 @@ impl Reader<'_> {
         self.digits(4)
     }
 
-    /// Milliseconds behind a second.
+    /// Reads a fraction of a second as milliseconds.
     fn fraction(&mut self) -> Option<f64> {
         let count = self
             .0
@@ -73,7 +72,7 @@ impl Reader<'_> {
         })
     }
 
-    /// Milliseconds that local time is ahead of UTC.
+    /// Reads the offset from UTC in milliseconds.
     fn offset(&mut self) -> Option<f64> {
         if self.0.is_empty() || self.take(b'Z') {
             return Some(0.0);

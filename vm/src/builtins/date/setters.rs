@@ -1,7 +1,6 @@
-//! Methods that change a `Date`. Those of local time are those of UTC.
+//! The setters of `Date`. Local time is UTC.
 //!
-//! Before: the machine. Guarantees: as ECMAScript; a frozen date is an error that names the copying
-//! form; an invalid date stays invalid unless its whole time or its year is set.
+//! A frozen date cannot be modified. An invalid date stays invalid unless its time or its year is set.
 
 use super::receiver_time;
 use crate::builtins::support::{argument, natives};
@@ -13,7 +12,7 @@ use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::text::date::{Parts, time_clip};
 
-/// The parts of a time that a setter takes, in the order of its arguments.
+/// Defines a setter for the given fields, in argument order.
 macro_rules! set {
     ($($part:ident),*) => {
         |machine, receiver, arguments| {
@@ -52,7 +51,7 @@ pub(super) static FAMILY: Family = Family {
     constants: &[],
 };
 
-/// The arguments as numbers, at least one. An error for a date that can not be changed.
+/// Converts the arguments to at least one number. Throws if the date is frozen.
 fn numbers<'p>(
     machine: &mut Machine<'p>,
     receiver: &Value<'p>,

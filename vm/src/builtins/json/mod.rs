@@ -1,8 +1,7 @@
-//! `JSON`: `parse` and `stringify`.
+//! `JSON.parse` and `JSON.stringify`.
 //!
-//! Before: the machine. After: text, or fresh values that a script may change.
-//! Guarantees: as ECMAScript; walks over values of the heap keep their own stack, so that callbacks
-//! inside callbacks use none of the node's; an address is written as `{ "$address": "NAME/KEY" }`.
+//! Both traverse heap values with an explicit stack, so deep values do not use the native stack. An address is written
+//! as `{ "$address": "NAME/KEY" }`.
 
 mod parse;
 mod stringify;

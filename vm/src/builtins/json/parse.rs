@@ -1,7 +1,4 @@
 //! `JSON.parse(text, reviver?)`.
-//!
-//! Before: the machine. Guarantees: a text that is no JSON is a `SyntaxError` with its place; the
-//! reviver sees inner values before outer ones, without use of the node's stack.
 
 use std::borrow::Cow;
 
@@ -55,8 +52,8 @@ fn read<'p>(machine: &mut Machine<'p>, text: &str) -> Result<Value<'p>, Trap> {
     }
 }
 
-/// Values that a text has become so far. They are counted when all of it has been read: a text that is
-/// no JSON counts for its length alone.
+/// Builds heap values and sums their cost, which is charged only after a successful parse. Invalid JSON is charged only
+/// for its length.
 struct Made<'m, 'p> {
     machine: &'m mut Machine<'p>,
     instructions: u64,
@@ -125,7 +122,7 @@ fn revive<'p>(
             }
             continue;
         }
-        // All members are revived: now the object or array itself.
+        // All members are revived, so revive the container itself.
         let Some(done) = stack.pop() else { break };
         if let Some(outer) = stack.last_mut() {
             let key = outer.keys[outer.next].clone();

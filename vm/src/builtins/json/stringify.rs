@@ -1,7 +1,4 @@
 //! `JSON.stringify(value, replacer?, space?)`.
-//!
-//! Before: the machine, `console.log`. Guarantees: as ECMAScript: `toJSON`, replacer function or
-//! list of keys, indentation; a cycle is a `TypeError`; the open objects stand on a stack of its own.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +12,7 @@ use crate::machine::host::Misuse;
 use crate::text::Text;
 use crate::text::number::number_to_text;
 
-/// No indentation is deeper than this many characters a level.
+/// The maximum indentation per level, in characters.
 const GAP_MAX: f64 = 10.0;
 
 pub(super) fn stringify<'p>(
@@ -35,7 +32,7 @@ pub(super) fn stringify<'p>(
     writer.write(machine, argument(arguments, 0))
 }
 
-/// The JSON of a value in one line; `undefined` where it has none.
+/// Returns a value as single-line JSON, or `undefined` if it has no JSON form.
 pub(in crate::builtins) fn to_json<'p>(
     machine: &mut Machine<'p>,
     value: &Value<'p>,
@@ -43,7 +40,7 @@ pub(in crate::builtins) fn to_json<'p>(
     stringify(machine, &Value::Undefined, std::slice::from_ref(value))
 }
 
-/// The keys that a list as replacer lets through.
+/// Returns the allowed keys if the replacer is an array.
 fn only_keys<'p>(
     machine: &mut Machine<'p>,
     replacer: &Value<'p>,
@@ -94,11 +91,11 @@ struct Writer<'p> {
     only: Option<Vec<Text>>,
     gap: Text,
     open: Vec<Open<'p>>,
-    /// Identities of what is open inside the outermost few.
+    /// The identities of the open containers beyond the first `LINEAR_DEPTH`.
     deep: BTreeSet<(bool, u64)>,
 }
 
-/// So many open objects and arrays are looked at one by one to notice a cycle.
+/// The number of open containers that the cycle check searches linearly.
 const LOOKED_AT: usize = 16;
 
 impl<'p> Writer<'p> {
@@ -155,12 +152,12 @@ impl<'p> Writer<'p> {
         self.begin(machine, value)
     }
 
-    /// The innermost array or object.
+    /// Returns the innermost open container.
     fn container(&self) -> Value<'p> {
         self.open.last().map_or(Value::Undefined, |open| open.value)
     }
 
-    /// What stands for a value after `toJSON` and the replacer; `None` where it is left out.
+    /// Applies `toJSON` and the replacer to a value. Returns `None` if it is to be omitted.
     fn prepared(
         &self,
         machine: &mut Machine<'p>,
@@ -213,14 +210,15 @@ impl<'p> Writer<'p> {
         }
     }
 
-    /// Whether data is written as it is: nothing in it has a `toJSON`, is left out, or is asked for.
+    /// Returns whether the fast path applies: the data is a normalised message, and there is no replacer or
+    /// indentation.
     fn is_direct(&self, data: &Data) -> bool {
         let shape = data.shape();
         let is_normal = !shape.needs_normalising && !shape.has_symbolic;
         is_normal && self.function.is_none() && self.only.is_none() && self.gap.is_empty()
     }
 
-    /// Writes data that is like a message. It counts as much as if it were opened and walked over.
+    /// Fast path for normalised data. It is charged exactly like the general path.
     fn write_normal(&mut self, machine: &mut Machine<'p>, data: &'p Data) -> Result<(), Trap> {
         let mut separator = "";
         match data {
@@ -296,7 +294,7 @@ impl<'p> Writer<'p> {
         Ok(())
     }
 
-    /// Whether something that is to be opened is not open yet.
+    /// Registers a container. Returns false if it is already open, which means a cycle.
     fn notice(&mut self, new: (bool, u64)) -> bool {
         let mut outermost = self.open.iter().take(LOOKED_AT);
         if outermost.any(|open| identity(&open.value) == Some(new)) {
@@ -305,7 +303,7 @@ impl<'p> Writer<'p> {
         self.open.len() < LOOKED_AT || self.deep.insert(new)
     }
 
-    /// What stands before a member or item: a comma, and a new line where there is a gap.
+    /// Writes the comma and the line break before a member or item.
     fn separate(&mut self, machine: &mut Machine<'p>) -> Result<(), Trap> {
         let Some(open) = self.open.last_mut() else {
             return Ok(());
@@ -334,7 +332,7 @@ impl<'p> Writer<'p> {
     }
 }
 
-/// What tells an object or array of the heap from others; frozen ones have no cycles.
+/// Returns the identity of a heap object or array. Frozen values have no cycles and need none.
 fn identity(value: &Value<'_>) -> Option<(bool, u64)> {
     match value {
         Value::Array(id) => Some((true, id.0)),
@@ -343,7 +341,7 @@ fn identity(value: &Value<'_>) -> Option<(bool, u64)> {
     }
 }
 
-/// The keys of an object, where it has nothing but properties.
+/// Returns the keys of a plain object.
 fn plain_properties<'p>(
     machine: &mut Machine<'p>,
     value: &Value<'p>,
@@ -359,10 +357,10 @@ fn plain_properties<'p>(
     })
 }
 
-/// The `toJSON` of an object, where it has one.
+/// Returns the `toJSON` method of a value, if it has one.
 fn to_json_of<'p>(machine: &mut Machine<'p>, value: &Value<'p>) -> Result<Option<Value<'p>>, Trap> {
     let name = Text::from("toJSON");
-    // Of all that scripts do not make, dates alone have one.
+    // Dates are the only built-in type with `toJSON`.
     let found = match value {
         Value::Frozen(Data::Object(object)) => object.properties().get(&name).map(Value::of),
         Value::Object(id) => match machine.heap.object(*id) {

@@ -1,7 +1,4 @@
-//! Fresh mutable values from data.
-//!
-//! Before: `JSON.parse`, `structuredClone`. Guarantees: recursion is bounded by the depth of data,
-//! and calls no script; every part is counted and charged.
+//! Copies immutable data to mutable heap values. Recursion is bounded by the depth of the data.
 
 use crate::builtins::keyed::keyed_entries;
 use crate::builtins::support::new_object;
@@ -11,7 +8,7 @@ use crate::error::Trap;
 use crate::heap::ObjectKind;
 use crate::machine::Machine;
 
-/// A copy of data on the heap. Functions are an error.
+/// Returns a mutable deep copy of data. Throws if it contains a function.
 pub(in crate::builtins) fn thaw<'p>(
     machine: &mut Machine<'p>,
     data: &Data,

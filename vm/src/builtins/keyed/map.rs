@@ -1,6 +1,4 @@
-//! `Map`: construction, `get`, and what changes it.
-//!
-//! Before: the machine. Guarantees: as ECMAScript; a frozen map names the copying form.
+//! The `Map` constructor, `get`, and the methods that modify a map.
 
 use super::{Class, clear, count_copied, lookup, mutable, new_keyed, put, put_into, remove};
 use crate::builtins::support::{argument, callback, natives};

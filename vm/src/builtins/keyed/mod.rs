@@ -1,8 +1,7 @@
-//! `Map` and `Set`: construction, and the entries that both share.
+//! Operations that `Map` and `Set` share.
 //!
-//! Before: the machine. Guarantees: as ECMAScript: keys by SameValueZero (frozen compounds by
-//! content), order of insertion, entries that are added while iterating are visited; a frozen map or
-//! set is read in place, and what would change it names the copying form.
+//! They follow ECMAScript, except that frozen arrays and objects are compared by content. Modifying a frozen map or set
+//! throws an error that shows how to copy it.
 
 mod map;
 mod reading;
@@ -15,7 +14,6 @@ use crate::heap::{KeyedEntries, ObjectKind};
 use crate::machine::Machine;
 use crate::machine::natives::Family;
 
-/// The families of this folder.
 pub(super) static FAMILIES: [&Family; 3] = [&map::FAMILY, &set::FAMILY, &reading::FAMILY];
 
 /// Whether a method belongs to maps or to sets.
@@ -34,7 +32,7 @@ impl Class {
     }
 }
 
-/// Entries from pairs; a later pair wins.
+/// Builds entries from pairs. A later pair overrides an earlier one with the same key.
 pub(super) fn keyed_entries<'p>(
     machine: &mut Machine<'p>,
     pairs: Vec<(Value<'p>, Value<'p>)>,
@@ -46,10 +44,10 @@ pub(super) fn keyed_entries<'p>(
     Ok(entries)
 }
 
-/// What an entry is charged.
+/// The memory charged per entry.
 const ENTRY_BYTES: usize = 96;
 
-/// Counts finding a key, by its size.
+/// Charges for looking up a key, in proportion to its size.
 fn count_key<'p>(machine: &mut Machine<'p>, key: &Value<'p>) -> Result<(), Trap> {
     machine.spend(2)?;
     if let Some(text) = key.as_text() {
@@ -64,8 +62,8 @@ fn count_key<'p>(machine: &mut Machine<'p>, key: &Value<'p>) -> Result<(), Trap>
     Ok(())
 }
 
-/// Counts entries of a frozen map that are copied, each as if it were put there. False where keys may
-/// have become the same when they were frozen, so that they have to be put there one by one.
+/// Charges for copying a frozen map as if each entry were inserted. Returns false if freezing may have made keys equal,
+/// in which case they must be inserted one by one.
 fn count_copied<'p>(machine: &mut Machine<'p>, map: &MapData) -> Result<bool, Trap> {
     let keys = map.entries().iter().map(|(key, _)| key);
     if !keys.clone().all(|key| Value::of(key).is_primitive()) {
@@ -97,7 +95,7 @@ fn put<'p>(
     Ok(())
 }
 
-/// A new map or set with these entries.
+/// Allocates a map or set with these entries.
 fn new_keyed<'p>(
     machine: &mut Machine<'p>,
     class: Class,
@@ -120,7 +118,7 @@ fn wrong_receiver<'p>(
     machine.type_error(format!("`{method}` needs a {}, not {what}", class.name()))
 }
 
-/// The entries of a heap map or set.
+/// Returns the entries of a heap map or set.
 fn entries_mut<'m, 'p>(
     machine: &'m mut Machine<'p>,
     id: ObjectId,
@@ -134,7 +132,7 @@ fn entries_mut<'m, 'p>(
     }
 }
 
-/// The map or set that a method changes.
+/// Returns the receiver if it is a mutable map or set, and throws otherwise.
 fn mutable<'p>(
     machine: &mut Machine<'p>,
     receiver: &Value<'p>,
@@ -186,7 +184,7 @@ fn remove<'p>(
     Ok(Value::boolean(entries.remove(key)))
 }
 
-/// Removes everything. The gaps stay, so that an iteration in progress sees what is added later.
+/// Removes all entries. Their positions stay reserved, so an iteration in progress sees later additions.
 fn clear<'p>(machine: &mut Machine<'p>, id: ObjectId, class: Class) -> Result<Value<'p>, Trap> {
     let Some(entries) = entries_mut(machine, id, class) else {
         return Ok(Value::Undefined);
@@ -197,7 +195,7 @@ fn clear<'p>(machine: &mut Machine<'p>, id: ObjectId, class: Class) -> Result<Va
     Ok(Value::Undefined)
 }
 
-/// The value of a key (of a set: the key itself), `None` where there is none.
+/// Returns the value of a key, which for a set is the key itself.
 fn lookup<'p>(
     machine: &mut Machine<'p>,
     receiver: &Value<'p>,
@@ -223,7 +221,7 @@ fn lookup<'p>(
     }
 }
 
-/// Counts finding a key among frozen ones.
+/// Charges for a lookup in a frozen map or set.
 fn count_frozen<'p>(
     machine: &mut Machine<'p>,
     count: usize,

@@ -1,6 +1,4 @@
-//! Methods of `Map` and `Set` that read: `has`, `forEach`, and the iterators.
-//!
-//! Before: the machine. Guarantees: as ECMAScript; `forEach` sees what is added meanwhile.
+//! Methods of `Map` and `Set` that only read: `has`, `forEach` and the iterators.
 
 use super::{Class, entries_mut, lookup, wrong_receiver};
 use crate::builtins::support::{argument, callback, natives};
@@ -49,7 +47,7 @@ fn has<'p>(
     Ok(Value::boolean(found.is_some()))
 }
 
-/// Makes sure that the receiver is a map, or a set.
+/// Throws unless the receiver is of the given class.
 fn require<'p>(
     machine: &mut Machine<'p>,
     receiver: &Value<'p>,
@@ -92,7 +90,7 @@ fn for_each<'p>(
         at += 1;
         machine.spend(1)?;
         if let Some((key, value)) = entry {
-            // The value of a set is its key, which has no -0.
+            // Use the key, in which -0 has become 0.
             let value = if class == Class::Set { key } else { value };
             machine.call_back(&callback, [value, key, *receiver])?;
         }
@@ -100,7 +98,7 @@ fn for_each<'p>(
     Ok(Value::Undefined)
 }
 
-/// The entry at a place: `None` behind the last, `Some(None)` where it was removed.
+/// Returns the entry at a position: `None` past the end, `Some(None)` if it was removed.
 fn entry_at<'p>(
     machine: &mut Machine<'p>,
     receiver: &Value<'p>,

@@ -1,6 +1,4 @@
-//! `Set`: construction, and what changes it.
-//!
-//! Before: the machine. Guarantees: as ECMAScript; a frozen set names the copying form.
+//! The `Set` constructor and the methods that modify a set.
 
 use super::{Class, clear, mutable, new_keyed, put, put_into, remove};
 use crate::builtins::support::{argument, natives};

@@ -1,26 +1,24 @@
-//! The exact decimal digits of a double, rounded where a format asks for it.
-//!
-//! Before: `formatting`. Guarantees: no rounding error: halves of the exact value go away from zero,
-//! as `toFixed`, `toPrecision` and `toExponential` ask.
+//! The exact decimal digits of a double. Ties round away from zero, as `toFixed`, `toPrecision` and `toExponential`
+//! require.
 
-/// The exact value of a finite number that is not negative: `0.DIGITS × 10^point`.
+/// The exact value of a finite, non-negative number: `0.DIGITS × 10^point`.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Digits {
-    /// Decimal digits, the first not 0; empty for 0.
+    /// The decimal digits without leading zeros. Empty for 0.
     pub(super) digits: Vec<u8>,
-    /// Where the decimal point stands, counted from before the first digit.
+    /// The position of the decimal point, counted from before the first digit.
     pub(super) point: i32,
 }
 
 impl Digits {
-    /// All digits of a number.
+    /// Returns all digits of a number.
     pub(super) fn exact(number: f64) -> Digits {
-        // A double has at most 1074 digits behind its point. Formatting is exact.
+        // A double has at most 1074 fractional digits, and Rust formats them exactly.
         let behind = if number.fract() == 0.0 { 0 } else { 1074 };
         Digits::of_plain(&format!("{number:.behind$}"))
     }
 
-    /// The fewest digits that read back as the same number.
+    /// Returns the shortest digits that round-trip.
     pub(super) fn shortest(number: f64) -> Digits {
         let text = format!("{number:e}");
         let (digits, exponent) = text.split_once('e').unwrap_or((&text, "0"));
@@ -47,7 +45,7 @@ impl Digits {
         }
     }
 
-    /// Keeps some leading digits; rounds halves up. The result may be shorter than `count`.
+    /// Rounds half up to `count` leading digits. The result may be shorter.
     pub(super) fn round(&mut self, count: i32) {
         if count < 0 {
             self.digits.clear();
@@ -71,7 +69,7 @@ impl Digits {
         }
     }
 
-    /// The digit at a place counted from the first, 0 outside.
+    /// Returns the digit at an index, or 0 if the index is out of range.
     pub(super) fn digit(&self, at: i32) -> char {
         let digit = usize::try_from(at)
             .ok()
@@ -79,7 +77,7 @@ impl Digits {
         char::from(b'0' + digit.unwrap_or(0))
     }
 
-    /// Digits from one place to before another as text.
+    /// Returns a range of digits as a string.
     pub(super) fn text(&self, places: std::ops::Range<i32>) -> String {
         places.map(|at| self.digit(at)).collect()
     }

@@ -1,7 +1,6 @@
-//! Numbers to text: `toString(radix)`, `toFixed`, `toPrecision`, `toExponential`.
+//! Number formatting: `toString(radix)`, `toFixed`, `toPrecision` and `toExponential`.
 //!
-//! Before: the machine. Guarantees: exact for decimal formats; for another radix the shortest
-//! fraction that still tells the number from its neighbours, by one written algorithm.
+//! Decimal formats are exact. Other radixes use the shortest fraction that identifies the double.
 
 use super::digits::Digits;
 use crate::builtins::support::{argument, natives};
@@ -23,7 +22,7 @@ pub(super) static FAMILY: Family = Family {
     constants: &[],
 };
 
-/// What exact digits cost, in instructions.
+/// The cost of computing exact digits, in instructions.
 const DIGITS_COST: u64 = 100;
 
 fn receiver_number<'p>(
@@ -77,7 +76,7 @@ fn to_string<'p>(
     machine.new_text(in_radix(number, radix))
 }
 
-/// The value of a digit's character.
+/// Returns the character for a digit.
 fn character(digit: f64) -> u8 {
     let digit = digit as u8;
     if digit < 10 {
@@ -87,8 +86,8 @@ fn character(digit: f64) -> u8 {
     }
 }
 
-/// A finite number in a radix. Fraction digits are made until what is left is below half the
-/// distance to the next double; the last one is rounded, which may carry.
+/// Formats a finite number in a radix. It generates fraction digits until the remainder is less than half the distance
+/// to the next double, and rounds the last one.
 fn in_radix(number: f64, radix: f64) -> String {
     let value = number.abs();
     let mut whole = value.floor();
@@ -125,7 +124,7 @@ fn in_radix(number: f64, radix: f64) -> String {
     before.into_iter().map(char::from).collect()
 }
 
-/// Adds one to the last of some fraction digits; returns what is carried before the point.
+/// Increments the last fraction digit, and returns the carry into the integer part.
 fn round_up(digits: &mut Vec<u8>, radix: u8) -> f64 {
     while let Some(last) = digits.pop() {
         if last + 1 < radix {
@@ -136,7 +135,7 @@ fn round_up(digits: &mut Vec<u8>, radix: u8) -> f64 {
     1.0
 }
 
-/// The digits of a whole number, the last first. Digits beyond the precision of a double are zeros.
+/// Returns the digits of an integer, least significant first. Digits beyond a double's precision are zeros.
 fn whole_digits(mut whole: f64, radix: f64) -> Vec<u8> {
     let mut digits = Vec::new();
     while whole / radix >= 9_007_199_254_740_992.0 {
@@ -153,7 +152,7 @@ fn whole_digits(mut whole: f64, radix: f64) -> Vec<u8> {
     }
 }
 
-/// The count of digits that a format was asked for.
+/// Validates a digit count argument.
 fn digit_count<'p>(
     machine: &mut Machine<'p>,
     value: &Value<'p>,
@@ -192,7 +191,7 @@ fn to_fixed<'p>(
     machine.new_text(format!("{sign}{whole}{point}{behind}"))
 }
 
-/// `d.ddde±x` with some digits behind the point.
+/// Formats `d.ddde±x` with the given number of fraction digits.
 fn exponential(digits: &Digits, behind: i32, sign: &str) -> String {
     let exponent = if digits.digits.is_empty() {
         0

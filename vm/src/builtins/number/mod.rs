@@ -1,6 +1,4 @@
-//! `Number`: conversions, tests and constants; formatting and parsing stand beside it.
-//!
-//! Before: the machine. Guarantees: as ECMAScript.
+//! The `Number` function, its predicates and its constants.
 
 mod digits;
 mod formatting;
@@ -12,7 +10,6 @@ use crate::error::Trap;
 use crate::machine::Machine;
 use crate::machine::natives::{Constant, Family};
 
-/// The families of this folder.
 pub(super) static FAMILIES: [&Family; 3] = [&FAMILY, &formatting::FAMILY, &parsing::FAMILY];
 
 static FAMILY: Family = Family {

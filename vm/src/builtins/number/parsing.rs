@@ -1,7 +1,4 @@
-//! Text to numbers: `parseInt` and `parseFloat`.
-//!
-//! Before: the machine. Guarantees: as ECMAScript: the longest prefix that is a number, rounded to
-//! the nearest double.
+//! `parseInt` and `parseFloat`.
 
 use crate::builtins::support::{argument, natives};
 use crate::data::value::Value;
@@ -20,7 +17,7 @@ pub(super) static FAMILY: Family = Family {
     constants: &[],
 };
 
-/// The argument as text, counted and charged for reading it.
+/// Converts the argument to a string, and charges for parsing it.
 fn text_to_read<'p>(machine: &mut Machine<'p>, value: &Value<'p>) -> Result<String, Trap> {
     let text = machine.to_text(value)?;
     machine.spend(text.len() as u64 / 8)?;
@@ -82,7 +79,7 @@ fn parse_float<'p>(
     }))
 }
 
-/// How many bytes of a decimal literal a text begins with; 0 where it begins with none.
+/// Returns the length of the decimal literal at the start of the input, or 0 if there is none.
 fn decimal_prefix(bytes: &[u8]) -> usize {
     let digits_from = |from: usize| {
         bytes[from.min(bytes.len())..]

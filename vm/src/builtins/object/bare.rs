@@ -1,8 +1,7 @@
-//! Objects without a prototype: the named groups of a match, and what `Object.groupBy` gives.
+//! Objects without a prototype: the named groups of a match, and the result of `Object.groupBy`.
 //!
-//! Before: the families that make them. Guarantees: such an object has what it holds and nothing else, for as long
-//! as the function runs; kept in a state or sent it is a plain one. Only programs that list the built-in have them:
-//! those that were compiled before it was there go on with plain objects.
+//! Freezing such an object makes it a plain one. Only programs that list [`REMOVE_PROTOTYPE`] get them, so programs
+//! compiled before it existed keep their plain objects.
 
 use crate::data::PropertyTable;
 use crate::data::value::Value;
@@ -10,10 +9,10 @@ use crate::error::Trap;
 use crate::machine::Machine;
 use crate::machine::natives::{Family, Native};
 
-/// The built-in that takes a prototype away. No script can write its name.
+/// The name of the built-in that removes a prototype. Scripts cannot refer to it.
 pub const TAKES_PROTOTYPE: &str = "object of groups";
 
-/// Methods and functions that make such objects: a program that names one lists the built-in.
+/// The functions that create such objects. The compiler lists the built-in if a program names one of them.
 pub const MAKERS: [&str; 6] = [
     "exec",
     "match",
@@ -43,7 +42,7 @@ fn take_prototype<'p>(
     Ok(*receiver)
 }
 
-/// An object of groups, as the program knows them.
+/// Creates an object of groups, without a prototype if the program expects that.
 pub(in crate::builtins) fn of_groups<'p>(
     machine: &mut Machine<'p>,
     groups: PropertyTable<Value<'p>>,

@@ -1,6 +1,4 @@
-//! Methods that every object has: `hasOwnProperty`, `toString`, `valueOf`, …
-//!
-//! Before: the machine, where neither the object nor its own prototype has the method.
+//! The methods of `Object.prototype`, such as `hasOwnProperty`, `toString` and `valueOf`.
 
 use crate::builtins::support::{argument, natives};
 use crate::data::Data;
@@ -51,7 +49,7 @@ fn to_string<'p>(
     receiver: &Value<'p>,
     _: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
-    // Functions have no prototype of their own in the table; everything else that gets here is plain.
+    // Functions and addresses have their own string form.
     if receiver.is_function() || matches!(receiver, Value::Frozen(Data::Address(_))) {
         let text = machine.default_text(receiver)?;
         return Ok(machine.text(text));

@@ -1,7 +1,4 @@
-//! `Object`: making, reading and comparing plain objects; methods of every object.
-//!
-//! Before: the machine. Guarantees: as ECMAScript, in JavaScript's order of properties; the number
-//! of properties is counted and charged.
+//! The `Object` constructor and its static functions.
 
 mod bare;
 mod methods;
@@ -14,7 +11,6 @@ use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::text::Text;
 
-/// The families of this folder.
 pub(super) static FAMILIES: [&Family; 3] = [&FAMILY, &bare::FAMILY, &methods::FAMILY];
 
 pub(super) use bare::of_groups;
@@ -51,7 +47,7 @@ fn new_object<'p>(
     }
 }
 
-/// The properties of the first argument; `undefined` and `null` are an error.
+/// Returns the properties of the first argument. Throws for `undefined` and `null`.
 fn entries_of<'p>(
     machine: &mut Machine<'p>,
     arguments: &[Value<'p>],
@@ -219,7 +215,7 @@ fn has_own<'p>(
     )
 }
 
-/// Writing to the object or array is an error from now on; what is inside stays as it is.
+/// Makes an object or array read-only. Nested values are not affected.
 fn freeze<'p>(
     machine: &mut Machine<'p>,
     _: &Value<'p>,
@@ -231,7 +227,7 @@ fn freeze<'p>(
     Ok(*value)
 }
 
-/// What is frozen is sealed, and there is no other way to seal.
+/// Also implements `isSealed`, because freezing is the only way to seal an object.
 fn is_frozen<'p>(
     machine: &mut Machine<'p>,
     _: &Value<'p>,

@@ -1,8 +1,6 @@
-//! What a search found, as scripts see it: the array of a match, all matches of a text.
+//! Builds match arrays, with `index`, `input`, `groups` and, for the `d` flag, `indices`.
 //!
-//! Before: `methods`, and the text methods that take regular expressions. Guarantees: as ECMAScript:
-//! `index`, `input`, `groups`, and `indices` with the flag d; groups of one name give the one that
-//! took part.
+//! If several groups share a name, the name refers to the one that participated.
 
 use super::{last_index, set_last_index};
 use crate::builtins::support::{Items, slice_value};
@@ -13,10 +11,10 @@ use crate::machine::Machine;
 use crate::regex::{Captures, Flags, From, RegExpData};
 use crate::text::Text;
 
-/// Begin and end of the match and of each group.
+/// The start and end of a match and of each group.
 pub(in crate::builtins) type Found = Captures;
 
-/// The place behind an empty match from which to go on.
+/// Returns the position at which to continue after an empty match.
 pub(in crate::builtins) fn advanced(expression: &RegExpData, text: &Text, place: usize) -> usize {
     let width = match text.code_point_at(place) {
         Some((_, width)) if expression.flags().by_code_points() => width,
@@ -25,7 +23,7 @@ pub(in crate::builtins) fn advanced(expression: &RegExpData, text: &Text, place:
     place + width
 }
 
-/// All matches from a place on, one behind the other; charged.
+/// Returns all matches from a position, and charges for them.
 pub(in crate::builtins) fn found_from<'p>(
     machine: &mut Machine<'p>,
     expression: &RegExpData,
@@ -51,8 +49,7 @@ pub(in crate::builtins) fn found_from<'p>(
     Ok(all)
 }
 
-/// All matches of an expression with the flag g, as `match` and `replace` find them: from the begin,
-/// and `lastIndex` is 0 afterwards.
+/// Returns all matches of a global regular expression, and resets its `lastIndex` to 0.
 pub(in crate::builtins) fn all_found<'p>(
     machine: &mut Machine<'p>,
     value: &Value<'p>,
@@ -67,7 +64,7 @@ pub(in crate::builtins) fn all_found<'p>(
     Ok(found)
 }
 
-/// The text of a group, `undefined` where it took no part.
+/// Returns the string that a group captured, or `undefined` if it did not participate.
 pub(in crate::builtins) fn group_text<'p>(
     machine: &mut Machine<'p>,
     text: &Text,
@@ -79,7 +76,7 @@ pub(in crate::builtins) fn group_text<'p>(
     }
 }
 
-/// The array of a match.
+/// Builds the array for a match.
 pub(in crate::builtins) fn found_array<'p>(
     machine: &mut Machine<'p>,
     expression: &RegExpData,
@@ -121,7 +118,7 @@ fn name_parts<'p>(
     Ok(())
 }
 
-/// The object of the named groups, from the values of all; `undefined` where no group has a name.
+/// Builds the `groups` object from the values of all groups. Returns `undefined` if no group is named.
 pub(in crate::builtins) fn named_groups<'p>(
     machine: &mut Machine<'p>,
     expression: &RegExpData,
@@ -145,7 +142,7 @@ pub(in crate::builtins) fn named_groups<'p>(
     crate::builtins::object::of_groups(machine, properties)
 }
 
-/// Begin and end of each group, as `indices`.
+/// Builds the `indices` array, with the start and end of each group.
 fn indices<'p>(
     machine: &mut Machine<'p>,
     expression: &RegExpData,

@@ -1,7 +1,6 @@
-//! `exec` and `test`, and `lastIndex` between two searches.
+//! `exec` and `test`, following `RegExpBuiltinExec`.
 //!
-//! Before: the machine. Guarantees: `RegExpBuiltinExec` of the standard: only the flags g and y read
-//! and write `lastIndex`; a failure puts it back to 0.
+//! Only the `g` and `y` flags use `lastIndex`. A failed search resets it to 0.
 
 use super::matches::{Found, found_array};
 use super::receiver;
@@ -22,7 +21,7 @@ pub(super) static FAMILY: Family = Family {
     constants: &[],
 };
 
-/// One search, as `exec` does it.
+/// Performs one search like `exec`.
 pub(in crate::builtins) fn search_once<'p>(
     machine: &mut Machine<'p>,
     value: &Value<'p>,

@@ -1,7 +1,4 @@
-//! `RegExp`: construction, its properties, `toString`; searching stands beside.
-//!
-//! Before: the machine. After: `regex`, which matches. Guarantees: as ECMAScript 2024; a pattern is
-//! checked when the expression is made; what it takes is counted by its length.
+//! The `RegExp` constructor and `toString`. A pattern is compiled and checked on construction.
 
 mod matches;
 mod methods;
@@ -23,7 +20,6 @@ use crate::machine::natives::Family;
 use crate::regex::{Flags, RegExpData};
 use crate::text::Text;
 
-/// The families of this folder.
 pub(super) static FAMILIES: [&Family; 2] = [&FAMILY, &methods::FAMILY];
 
 static FAMILY: Family = Family {
@@ -35,10 +31,10 @@ static FAMILY: Family = Family {
     constants: &[],
 };
 
-/// Instructions that compiling a pattern counts, and for each unit of it.
+/// The cost of compiling a pattern in instructions: fixed, and per unit.
 const COMPILING: (u64, u64) = (50, 32);
 
-/// The regular expression that a value is.
+/// Returns the regular expression in a value, if it is one.
 pub(super) fn expression_of<'p>(
     machine: &Machine<'p>,
     value: &Value<'p>,
@@ -53,7 +49,7 @@ pub(super) fn expression_of<'p>(
     }
 }
 
-/// The regular expression that a method was called on.
+/// Returns the receiver, or throws if it is not a regular expression.
 fn receiver<'p>(
     machine: &mut Machine<'p>,
     value: &Value<'p>,
@@ -97,7 +93,7 @@ fn new_expression<'p>(
 ) -> Result<Value<'p>, Trap> {
     let (pattern, flags) = (argument(arguments, 0), argument(arguments, 1));
     let data = match (expression_of(machine, pattern), flags.is_undefined()) {
-        // A literal, or a copy: the program is there already.
+        // A literal or a copy shares the compiled program.
         (Some(expression), true) => expression,
         (Some(expression), false) => {
             let flags = machine.to_text(flags)?;
@@ -123,7 +119,7 @@ fn text_or_empty<'p>(machine: &mut Machine<'p>, value: &Value<'p>) -> Result<Tex
     machine.to_text(value)
 }
 
-/// A regular expression from a pattern and flags, counted and checked.
+/// Compiles a pattern with flags, and charges for it.
 pub(super) fn made<'p>(
     machine: &mut Machine<'p>,
     pattern: Text,
@@ -146,7 +142,7 @@ pub(super) fn made<'p>(
     Ok(Arc::new(data))
 }
 
-/// A regular expression from the argument of `match` and its like, where it is none.
+/// Converts the argument of `match` or a similar method to a regular expression.
 pub(super) fn from_argument<'p>(
     machine: &mut Machine<'p>,
     value: &Value<'p>,
@@ -162,10 +158,10 @@ fn new_value<'p>(machine: &mut Machine<'p>, data: Arc<RegExpData>) -> Result<Val
     super::support::new_object(machine, kind, PropertyTable::default())
 }
 
-/// The greatest length that a script can name.
+/// The upper bound of `ToLength`.
 const LENGTH_MAX: f64 = 9_007_199_254_740_991.0;
 
-/// `lastIndex` as a length.
+/// Returns `lastIndex`, converted with `ToLength`.
 pub(super) fn last_index<'p>(
     machine: &mut Machine<'p>,
     expression: &Value<'p>,
@@ -177,7 +173,7 @@ pub(super) fn last_index<'p>(
     Ok(machine.to_integer(&place)?.clamp(0.0, LENGTH_MAX))
 }
 
-/// Sets `lastIndex`; an error where the expression was frozen by the script.
+/// Sets `lastIndex`. Throws if the script has called `Object.freeze` on the regular expression.
 fn set_last_index<'p>(
     machine: &mut Machine<'p>,
     expression: &Value<'p>,

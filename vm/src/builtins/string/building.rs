@@ -1,6 +1,4 @@
-//! Text methods that build a longer text: `concat`, `repeat`, `padStart`, `padEnd`.
-//!
-//! Before: the machine. Guarantees: as ECMAScript; what grows is charged before it grows.
+//! String methods that build a longer string: `concat`, `repeat`, `padStart` and `padEnd`.
 
 use super::{receiver_text, text_argument};
 use crate::builtins::support::{TextBuilder, argument, natives};
@@ -47,14 +45,14 @@ fn repeat<'p>(
         return Err(machine.range_error(format!("Invalid count value: {count}")));
     }
     let units = text.len() as f64 * count;
-    // Far above every limit on memory: charging it is what fails.
+    // The cap is far above any memory limit, so charging for it fails.
     let units = units.min(1e15) as usize;
     let mut builder = TextBuilder::default();
     builder.push_repeated(machine, text, units)?;
     builder.finish_value(machine)
 }
 
-/// What to pad with, and how many units of it.
+/// Returns the filler string and the number of units to pad.
 fn padding<'p>(
     machine: &mut Machine<'p>,
     text: &Text,

@@ -1,7 +1,6 @@
-//! Text methods that change the form of characters: case, normal form, white space, surrogates.
+//! String methods for case, normalisation, white space and surrogates.
 //!
-//! Before: the machine. Guarantees: Unicode's full case mapping without locale; `localeCompare` by
-//! code units after NFC; lone surrogates stay as they are.
+//! Case mapping ignores the locale. `localeCompare` compares code units after NFC normalisation.
 
 use std::cmp::Ordering;
 use std::convert::identity;
@@ -35,7 +34,7 @@ pub(super) static FAMILY: Family = Family {
     constants: &[],
 };
 
-/// Maps every part between lone surrogates, which stay.
+/// Maps the parts between lone surrogates, and preserves the surrogates.
 fn map_well_formed<'p>(
     machine: &mut Machine<'p>,
     text: &Text,
@@ -43,7 +42,7 @@ fn map_well_formed<'p>(
     map: impl Fn(&str) -> String,
 ) -> Result<Text, Trap> {
     machine.spend(text.len() as u64 / 4)?;
-    // A character becomes at most a few: 18 units in the longest compatibility form.
+    // Charge an estimate now and any excess afterwards: one character can expand to 18 units.
     machine.charge(32 + text.byte_size() * 4)?;
     if let Some(mapped) = text.map_ascii(map_ascii) {
         return Ok(mapped);

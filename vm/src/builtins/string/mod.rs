@@ -1,7 +1,4 @@
-//! `String`: what makes texts; its methods stand in one file for each kind of work.
-//!
-//! Before: the machine. Guarantees: as ECMAScript over UTF-16 units; methods convert their receiver
-//! to text; patterns are texts or regular expressions.
+//! The `String` function and its static functions. The submodules implement the methods.
 
 mod building;
 mod cases;
@@ -17,7 +14,6 @@ use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::text::Text;
 
-/// The families of this folder.
 pub(super) static FAMILIES: [&Family; 7] = [
     &FAMILY,
     &building::FAMILY,
@@ -39,7 +35,7 @@ static FAMILY: Family = Family {
     constants: &[],
 };
 
-/// The receiver of a method as text; `undefined` and `null` are an error.
+/// Converts the receiver to a string. Throws for `undefined` and `null`.
 pub(super) fn receiver_text<'p>(
     machine: &mut Machine<'p>,
     receiver: &Value<'p>,
@@ -103,7 +99,7 @@ fn from_code_point<'p>(
     machine.new_text(Text::from_units(&units))
 }
 
-/// Adds the one or two units of a code point; a surrogate is its own unit.
+/// Appends a code point as one or two units. A surrogate is one unit.
 pub(super) fn push_code_point(units: &mut Vec<u16>, code_point: u32) {
     match code_point.checked_sub(0x10000) {
         None => units.push(code_point as u16),
@@ -125,7 +121,7 @@ fn to_string<'p>(
     }
 }
 
-/// An argument as text.
+/// Converts an argument to a string.
 pub(super) fn text_argument<'p>(
     machine: &mut Machine<'p>,
     arguments: &[Value<'p>],

@@ -1,6 +1,4 @@
-//! Text methods that give a part: `at`, `charAt`, `slice`, `substring`, `codePointAt`, `split`, …
-//!
-//! Before: the machine. Guarantees: as ECMAScript; indices count UTF-16 units.
+//! String methods that return a part: `at`, `charAt`, `slice`, `substring`, `codePointAt`, `split` and others.
 
 use super::patterns::split_by;
 use super::receiver_text;
@@ -40,7 +38,7 @@ fn at<'p>(
         .map_or(Value::Undefined, |unit| machine.text(Text::from_unit(unit))))
 }
 
-/// The place of an index that does not count from the end; `None` outside.
+/// Returns the index argument if it is in range. Negative indices do not count from the end.
 fn plain_place<'p>(
     machine: &mut Machine<'p>,
     text: &Text,

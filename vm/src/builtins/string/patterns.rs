@@ -1,7 +1,6 @@
-//! Text methods that take a regular expression: `match`, `matchAll`, `search`, and `split` by one.
+//! String methods that take a regular expression: `match`, `matchAll`, `search` and `split`.
 //!
-//! Before: the machine. After: `regexp`. Guarantees: as ECMAScript; what is no regular expression
-//! becomes one. `matchAll` finds all at once: nobody can see the difference, and all of it is counted.
+//! Unlike in ECMAScript, `matchAll` finds all matches eagerly. Only the metering can tell the difference.
 
 use super::receiver_text;
 use crate::builtins::regexp::{
@@ -26,7 +25,7 @@ pub(super) static FAMILY: Family = Family {
     constants: &[],
 };
 
-/// The argument as a regular expression: as it is, or made from its text.
+/// Returns the first argument as a regular expression, compiling it if it is not one.
 fn expression_argument<'p>(
     machine: &mut Machine<'p>,
     arguments: &[Value<'p>],
@@ -105,7 +104,7 @@ fn search<'p>(
     Ok(Value::number(start.map_or(-1.0, |(start, _)| start as f64)))
 }
 
-/// `split` by a regular expression: the groups of each separator stand between the parts.
+/// Implements `split` with a regular expression. The groups of each separator are inserted between the parts.
 pub(super) fn split_by<'p>(
     machine: &mut Machine<'p>,
     text: &Text,

@@ -1,8 +1,7 @@
-//! `replace` and `replaceAll`, with a text or a regular expression as pattern.
+//! `replace` and `replaceAll`.
 //!
-//! Before: the machine. Guarantees: as ECMAScript: `$$`, `$&`, `` $` ``, `$'`, `$1` and `$<name>` in
-//! the replacement, or a function of match, groups, place, text and named groups, called once all
-//! matches are found.
+//! A replacement string can contain `$$`, `$&`, `` $` ``, `$'`, `$1` and `$<name>`. A replacement function is called
+//! only after all matches have been found.
 
 use super::searching::find;
 use super::{receiver_text, text_argument};
@@ -25,19 +24,19 @@ pub(super) static FAMILY: Family = Family {
     constants: &[],
 };
 
-/// What stands in for each match.
+/// The replacement for each match.
 enum Replacement<'p> {
     Text(Text),
     Function(Value<'p>),
 }
 
-/// One match that is to be replaced.
+/// A match to be replaced.
 struct Place<'p> {
     start: usize,
     end: usize,
-    /// The texts of the groups; the first is the match itself.
+    /// The captured strings. The first is the whole match.
     groups: Vec<Value<'p>>,
-    /// The object of the named groups, `undefined` where there are none.
+    /// The object of named groups, or `undefined`.
     named: Value<'p>,
 }
 
@@ -176,7 +175,7 @@ fn replaced<'p>(
     builder.finish_value(machine)
 }
 
-/// Adds a replacement with its `$` sequences filled in.
+/// Appends a replacement string with its `$` sequences expanded.
 fn expand<'p>(
     machine: &mut Machine<'p>,
     builder: &mut TextBuilder,
@@ -195,7 +194,7 @@ fn expand<'p>(
     builder.push_text(machine, &template.slice(from, template.len()))
 }
 
-/// What a `$` sequence stands for, and its width. A sign that begins none stands for itself.
+/// Returns the expansion of a `$` sequence, and the sequence's length. A `$` that starts no sequence is literal.
 fn sequence<'p>(
     machine: &mut Machine<'p>,
     template: &Text,
@@ -249,7 +248,7 @@ fn named_sequence<'p>(
     Ok((text_of(machine, &value)?, close + 1 - sign))
 }
 
-/// The text of a group; one that took no part is empty.
+/// Converts a group to a string. A group that did not participate is empty.
 fn text_of<'p>(machine: &mut Machine<'p>, value: &Value<'p>) -> Result<Text, Trap> {
     match value {
         value if value.is_undefined() => Ok(Text::empty()),

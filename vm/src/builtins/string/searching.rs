@@ -1,6 +1,5 @@
-//! Text methods that look for a text: `includes`, `indexOf`, `startsWith`, …
-//!
-//! Before: the machine. Guarantees: as ECMAScript; the comparisons are counted while searching.
+//! String methods that search for a substring: `includes`, `indexOf`, `startsWith` and others. The search is metered as
+//! it runs.
 
 use super::{receiver_text, text_argument};
 use crate::builtins::regexp::expression_of;
@@ -22,10 +21,10 @@ pub(super) static FAMILY: Family = Family {
     constants: &[],
 };
 
-/// Units compared between two counts of the work.
+/// The number of units compared between two charges.
 const STRIDE: usize = 4096;
 
-/// The first place of a text in another, at or behind `from`.
+/// Returns the first position of a substring at or after `from`.
 pub(super) fn find<'p>(
     machine: &mut Machine<'p>,
     text: &Text,
@@ -55,7 +54,7 @@ pub(super) fn find<'p>(
     }
 }
 
-/// The first of some places at which a text stands in another.
+/// Returns the first of the given positions at which a substring occurs.
 fn find_wide<'p>(
     machine: &mut Machine<'p>,
     text: &Text,
@@ -87,7 +86,7 @@ fn find_wide<'p>(
     Ok(None)
 }
 
-/// A regular expression is no text to look for: the standard refuses it here.
+/// Throws if the argument is a regular expression, as the standard requires.
 fn refuse_expression<'p>(
     machine: &mut Machine<'p>,
     arguments: &[Value<'p>],
@@ -101,7 +100,7 @@ fn refuse_expression<'p>(
     )))
 }
 
-/// The text that is looked for, and the clamped place to begin at.
+/// Returns the search string and the clamped start position.
 fn wanted<'p>(
     machine: &mut Machine<'p>,
     text: &Text,
@@ -159,7 +158,7 @@ fn last_index_of<'p>(
     find_wide(machine, text, &wanted, (0..=start).rev()).map(place)
 }
 
-/// Whether a text stands in another at a place.
+/// Returns whether a substring occurs at a position.
 fn stands_at<'p>(
     machine: &mut Machine<'p>,
     text: &Text,

@@ -1,17 +1,16 @@
-//! Steps on their way: the operands that are not yet in a register, and what becomes of the last step.
+//! Emits steps while simulating the operand stack.
 //!
-//! Before: `translate`, which follows the instructions. Guarantees: an operand that is only named
-//! (a slot, a constant) is copied before anything changes what it names; whatever ways meet at an
-//! instruction, all operands stand in the registers of their heights there.
+//! Slots and constants are not copied to a register until they have to be: before the slot changes, and wherever
+//! control flow merges. At a merge, each operand is in the register for its stack height.
 
 use super::{Origin, Register, Step, Turn};
 
-/// An operand of the instructions.
+/// An entry of the simulated operand stack.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Symbol {
-    /// In the register of its height.
+    /// A value in the register for its height.
     Here,
-    /// What a slot holds.
+    /// The current value of a slot.
     Slot(u16),
     Undefined,
     Null,
@@ -20,19 +19,19 @@ pub(super) enum Symbol {
     Constant(u32),
 }
 
-/// The steps so far.
+/// The state of a translation.
 pub(super) struct Builder {
     pub(super) steps: Vec<Step>,
     pub(super) origins: Vec<Origin>,
     pub(super) turns: Vec<Turn>,
     pub(super) paths: Vec<Box<[u32]>>,
-    /// The operands, by height.
+    /// The simulated operand stack.
     pub(super) symbols: Vec<Symbol>,
-    /// The instruction that is translated.
+    /// The instruction being translated.
     pub(super) at: u32,
-    /// How many instructions the steps so far stand for.
+    /// The number of instructions that the emitted steps cover.
     covered: u32,
-    /// Steps before this one stay as they are: something jumps here.
+    /// The latest jump target. Earlier steps must not be fused with later ones.
     landing: usize,
     slots: u16,
 }
@@ -52,12 +51,12 @@ impl Builder {
         }
     }
 
-    /// The register of an operand at a height.
+    /// Returns the register for a stack height.
     pub(super) fn register(&self, height: usize) -> Register {
         self.slots + height as u16
     }
 
-    /// The register of the next operand.
+    /// Returns the register of the next operand.
     pub(super) fn next_register(&self) -> Register {
         self.register(self.symbols.len())
     }
@@ -72,8 +71,8 @@ impl Builder {
         self.covered = self.at + 1;
     }
 
-    /// Adds a step that stands for instructions of another place as well, up to an end that is counted as if
-    /// they stood here; its errors are about one of them.
+    /// Emits a step that inlines instructions from elsewhere. It is metered up to `end`, and its errors point at
+    /// `site`.
     pub(super) fn emit_elsewhere(&mut self, step: Step, end: u32, place: u32) {
         self.emit(step);
         if let Some(origin) = self.origins.last_mut() {
@@ -81,32 +80,32 @@ impl Builder {
         }
     }
 
-    /// Says which instruction turns the flow in the last step, and what lies before its end.
+    /// Records the instruction at which the last step transfers control, and the offset of its end.
     pub(super) fn turns_at(&mut self, end: u32, place: u32) {
         let step = self.steps.len() as u32 - 1;
         self.turns.push(Turn { step, end, place });
     }
 
-    /// Puts another step into the place of the last one.
+    /// Replaces the last step.
     pub(super) fn replace_last(&mut self, step: Step) {
         if let Some(last) = self.steps.last_mut() {
             *last = step;
         }
     }
 
-    /// A step that is there already, and what it stands for.
+    /// Returns an emitted step and its origin.
     pub(super) fn step_at(&self, at: u32) -> Option<(Step, Origin)> {
         let at = at as usize;
         Some((*self.steps.get(at)?, *self.origins.get(at)?))
     }
 
-    /// Adds a step whose result is the next operand.
+    /// Emits a step and pushes its result.
     pub(super) fn emit_operand(&mut self, step: Step) {
         self.emit(step);
         self.symbols.push(Symbol::Here);
     }
 
-    /// Something jumps to the current instruction, where so many operands are.
+    /// Marks the current instruction as a jump target with the given stack height.
     pub(super) fn land(&mut self, height: usize) {
         self.symbols.clear();
         self.symbols.resize(height, Symbol::Here);
@@ -114,12 +113,12 @@ impl Builder {
         self.landing = self.steps.len();
     }
 
-    /// The last step, where nothing jumps behind it.
+    /// Returns the last step, unless a jump target follows it.
     pub(super) fn last(&self) -> Option<Step> {
         self.steps[self.landing..].last().copied()
     }
 
-    /// Takes the last step back; it becomes part of the next.
+    /// Removes the last step so that it can be fused with the next.
     pub(super) fn take_back(&mut self) -> Option<Origin> {
         self.steps.pop();
         let origin = self.origins.pop()?;
@@ -127,14 +126,14 @@ impl Builder {
         Some(origin)
     }
 
-    /// Says which instruction an error of the last step is about.
+    /// Sets the instruction that errors of the last step point at.
     pub(super) fn about(&mut self, place: u32) {
         if let Some(origin) = self.origins.last_mut() {
             origin.place = place;
         }
     }
 
-    /// Puts what a symbol names into a register.
+    /// Loads a symbol into a register.
     fn load(&mut self, to: Register, symbol: Symbol) {
         self.emit(match symbol {
             Symbol::Here => return,
@@ -147,18 +146,18 @@ impl Builder {
         });
     }
 
-    /// Puts the operand at a height into its register.
+    /// Loads the operand at a height into its register.
     fn settle(&mut self, height: usize) {
         let symbol = std::mem::replace(&mut self.symbols[height], Symbol::Here);
         self.load(self.register(height), symbol);
     }
 
-    /// Puts all operands into their registers.
+    /// Loads all operands into their registers.
     pub(super) fn settle_all(&mut self) {
         (0..self.symbols.len()).for_each(|height| self.settle(height));
     }
 
-    /// Puts the operands that name a slot into their registers: the slot is about to change.
+    /// Loads the operands that refer to a slot, which is about to change.
     fn release(&mut self, slot: u16) {
         for height in 0..self.symbols.len() {
             if self.symbols[height] == Symbol::Slot(slot) {
@@ -167,7 +166,7 @@ impl Builder {
         }
     }
 
-    /// A register that holds the topmost operand, which is taken.
+    /// Pops the top operand and returns a register that holds it.
     pub(super) fn pop_register(&mut self) -> Register {
         let height = self.symbols.len() - 1;
         let register = match self.symbols[height] {
@@ -181,13 +180,13 @@ impl Builder {
         register
     }
 
-    /// Registers that hold the two topmost operands, which are taken.
+    /// Pops two operands and returns registers that hold them.
     pub(super) fn pop_two(&mut self) -> (Register, Register) {
         let right = self.pop_register();
         (self.pop_register(), right)
     }
 
-    /// The small number on top, which is taken where there is one.
+    /// Pops the top operand if it is an integer constant.
     pub(super) fn pop_integer(&mut self) -> Option<i32> {
         match self.symbols.last() {
             Some(Symbol::Integer(number)) => {
@@ -199,7 +198,7 @@ impl Builder {
         }
     }
 
-    /// Puts the topmost operand into a slot and takes it.
+    /// Pops the top operand into a slot.
     pub(super) fn store(&mut self, slot: u16) {
         let height = self.symbols.len() - 1;
         let symbol = self.symbols.pop();
@@ -223,7 +222,7 @@ impl Builder {
         }
     }
 
-    /// Puts the topmost operand into a slot and keeps it.
+    /// Stores the top operand in a slot without popping it.
     pub(super) fn store_and_keep(&mut self, slot: u16) {
         let top = self.symbols.last().copied();
         self.store(slot);
@@ -233,13 +232,13 @@ impl Builder {
         });
     }
 
-    /// Whether the last step writes a register, and nothing jumps behind it.
+    /// Returns whether the last step writes a register and can still be fused.
     pub(super) fn writes_last(&self, register: Register) -> bool {
         let last = self.last();
         last.is_some_and(|mut step| step.to_mut().is_some_and(|to| *to == register))
     }
 
-    /// Makes the current instruction part of the last step.
+    /// Extends the last step to cover the current instruction.
     fn extend(&mut self) {
         if let Some(origin) = self.origins.last_mut() {
             origin.end = self.at + 1;

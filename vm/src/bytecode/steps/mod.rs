@@ -1,10 +1,8 @@
-//! The form in which functions run: steps on registers, made of their instructions.
+//! Steps: the register-based form in which functions run.
 //!
-//! Before: `Code::link`, once the verifier has accepted the instructions. After: the machine. The
-//! instructions are a stack machine's: small, easy to make and to verify, and the form that is kept.
-//! Steps name their operands, so that a step does the work of two or three instructions.
-//! Guarantees: a step knows which instructions it stands for, so that counts, limits and places of
-//! errors are those of the instructions, whatever became one step.
+//! Programs store stack instructions, which are compact and easy to verify. Linking translates them to steps, each of
+//! which replaces two or three instructions. A step records the instructions that it covers, so metering, limits and
+//! error positions do not depend on the translation.
 
 mod builder;
 mod translate;
@@ -14,61 +12,60 @@ use crate::data::FunctionIndex;
 
 pub(crate) use translate::translate;
 
-/// A register of a call: a slot, or behind them an operand by its height.
+/// A register of a call. The slots come first, followed by one register per operand stack height.
 pub(crate) type Register = u16;
 
-/// A function as steps.
+/// The executable form of a function.
 #[derive(Clone, Debug)]
 pub(crate) struct Steps {
     pub(crate) steps: Vec<Step>,
-    /// For each step, the instructions that it stands for.
+    /// The instructions that each step covers.
     pub(crate) origins: Vec<Origin>,
-    /// Where the flow turns, of steps for which that is not their place, by step.
+    /// The control transfers of fused steps, sorted by step.
     pub(crate) turns: Vec<Turn>,
-    /// Registers of a call.
+    /// The number of registers.
     pub(crate) registers: u32,
-    /// The registers that are slots.
+    /// The number of registers that are slots.
     pub(crate) slots: u16,
-    /// The slots that arguments fill.
+    /// The number of slots that arguments fill.
     pub(crate) parameters: u16,
-    /// Whether the slot behind them takes the rest of the arguments as an array.
+    /// Whether the next slot is a rest parameter.
     pub(crate) has_rest: bool,
-    /// Keys that one step reads after another.
+    /// The key chains of `GetPath` steps.
     pub(crate) paths: Vec<Box<[u32]>>,
-    /// Which function of the code it is.
+    /// The index of the function.
     pub(crate) index: FunctionIndex,
 }
 
-/// The instructions of a step.
+/// The range of instructions that a step covers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Origin {
-    /// The first of them.
     pub(crate) start: u32,
-    /// Behind the last of them.
+    /// Exclusive.
     pub(crate) end: u32,
-    /// The one that an error of the step is about.
+    /// The instruction that an error of the step points at.
     pub(crate) place: u32,
 }
 
-/// The instruction by which a step turns the flow, where the step does the work of others as well. What was
-/// used up to there, and a trap because that is too much, are about it.
+/// The instruction at which a fused step transfers control. If the instruction limit is exceeded there, the error and
+/// the count refer to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Turn {
     pub(crate) step: u32,
-    /// Behind the instruction.
+    /// The offset after the instruction.
     pub(crate) end: u32,
     pub(crate) place: u32,
 }
 
-/// Where a step may go on.
+/// The target of a jump.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Target {
     pub(crate) step: u32,
-    /// The instructions up to the end of this step, less those before the target: see `meter`.
+    /// The offset of the end of this step minus that of the target; see `meter`.
     pub(crate) skipped: i32,
 }
 
-/// One step. `to` is written last, so that it may be one of the operands.
+/// A register instruction. `to` is written last, so it may equal an operand.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Step {
     Undefined {
@@ -89,7 +86,6 @@ pub(crate) enum Step {
         to: Register,
         constant: u32,
     },
-    /// Copies.
     Move {
         to: Register,
         from: Register,
@@ -145,7 +141,7 @@ pub(crate) enum Step {
         left: Register,
         right: Register,
     },
-    /// Any other operator: where the result goes, and the operands.
+    /// Any other operator, with the destination and the operands.
     Arithmetic(Instruction, Register, Register, Register),
     AddInteger {
         to: Register,
@@ -182,7 +178,7 @@ pub(crate) enum Step {
         left: Register,
         number: i32,
     },
-    /// Any other operator with a small number on the right.
+    /// Any other operator with an integer constant on the right.
     ArithmeticInteger(Operator, Register, Register, i32),
     Increment {
         to: Register,
@@ -193,7 +189,7 @@ pub(crate) enum Step {
         from: Register,
     },
 
-    /// A part of a template as a text.
+    /// Converts a template part to a string.
     Text {
         to: Register,
         from: Register,
@@ -202,21 +198,20 @@ pub(crate) enum Step {
         to: Register,
         from: Register,
     },
-    /// Where the result goes, and the operands.
+    /// The destination and the operands.
     Compare(Comparison, Register, Register, Register),
-    /// The same, with a small number on the right.
+    /// Like `Compare`, with an integer constant on the right.
     CompareInteger(Comparison, Register, Register, i32),
-    /// Whether to be true when equal, where the result goes, the operand, and the constant.
+    /// The result if equal, the destination, the operand and the constant.
     EqualConstant(bool, Register, Register, u32),
-    /// The same of a property: the object, its key, and the constant.
+    /// Like `EqualConstant`, with an object and a key as the operand.
     PropertyEqual(bool, Register, Register, u32, u32),
-    /// A property of an object.
     GetProperty {
         to: Register,
         object: Register,
         key: u32,
     },
-    /// A property of a property of …
+    /// Reads a chain of properties.
     GetPath {
         to: Register,
         object: Register,
@@ -229,12 +224,12 @@ pub(crate) enum Step {
     },
 
     Jump(Target),
-    // Jumps on a condition: whether it is to hold, the operands, the target.
+    // Conditional jumps: the outcome that jumps, the operands and the target.
     JumpIf(bool, Register, Target),
     JumpIfNullish(bool, Register, Target),
     JumpIfDefined(Register, Target),
     JumpEqualConstant(bool, Register, u32, Target),
-    // Jumps on a comparison, which is named where the step does not tell all: `>` is `<` in reverse.
+    // Fused comparisons. They keep the original operator because, for example, `>` is `<` with swapped operands.
     JumpLess(bool, Comparison, Register, Register, Target),
     JumpLessOrEqual(bool, Comparison, Register, Register, Target),
     JumpEqual(bool, Comparison, Register, Register, Target),
@@ -244,7 +239,7 @@ pub(crate) enum Step {
     JumpGreaterOrEqualInteger(bool, Register, i32, Target),
     /// `===`
     JumpEqualInteger(bool, Register, i32, Target),
-    /// The next value of an iterator; on to the target where there is one or not, as `when` says.
+    /// Fetches the next value of an iterator, and jumps if its presence equals `when`.
     IterateNext {
         when: bool,
         to: Register,
@@ -252,31 +247,31 @@ pub(crate) enum Step {
         target: Target,
     },
 
-    /// The function is in `at`, its arguments behind it; the result replaces it. `counted` is how many
-    /// instructions lie before its end.
+    /// Calls the function in `at`, which the arguments follow and the result replaces. `counted` is the instruction
+    /// offset of its end.
     Call {
         at: Register,
         arguments: u16,
         counted: u32,
     },
-    /// The receiver is in `at`, the arguments behind it.
+    /// The receiver is in `at`, followed by the arguments.
     CallMethod {
         at: Register,
         arguments: u16,
         key: u32,
     },
-    /// The receiver is in `at`, the function behind it, the arguments behind both.
+    /// The receiver is in `at`, followed by the function and the arguments.
     CallWithReceiver {
         at: Register,
         arguments: u16,
     },
-    /// The arguments begin at `at`, where the result goes.
+    /// The arguments start at `at`, which receives the result.
     CallNative {
         at: Register,
         arguments: u16,
         native: u32,
     },
-    /// The same with one argument, of a function of one number.
+    /// Like `CallNative`, for a built-in that maps one number to another.
     CallNumber {
         at: Register,
         native: u32,
@@ -285,7 +280,7 @@ pub(crate) enum Step {
         from: Register,
         counted: u32,
     },
-    // Returns what becomes of its operands.
+    // Operations fused with a return.
     ReturnAdd {
         left: Register,
         right: Register,
@@ -307,19 +302,19 @@ pub(crate) enum Step {
         counted: u32,
     },
 
-    /// A throw from here on puts the thrown value into a register and goes on at the target.
+    /// Installs a handler that stores a thrown value in a register and jumps to the target.
     PushHandler {
         register: Register,
         target: Target,
     },
-    /// Any other instruction, on operands that stand at their heights.
+    /// Any other instruction, with its operands in the registers for their heights.
     Stack {
         instruction: Instruction,
         height: u16,
     },
 }
 
-/// Operators whose right side is often a small number.
+/// An operator whose right operand is often an integer constant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Operator {
     Subtract,
@@ -334,7 +329,7 @@ pub(crate) enum Operator {
     ShiftRightUnsigned,
 }
 
-/// Comparisons of two values.
+/// A comparison operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Comparison {
     Less,
@@ -348,7 +343,7 @@ pub(crate) enum Comparison {
 }
 
 impl Steps {
-    /// Of a function that is not there: outside of any call.
+    /// A placeholder for when no function is running.
     pub(crate) const NOTHING: Steps = Steps {
         steps: Vec::new(),
         origins: Vec::new(),
@@ -423,17 +418,17 @@ impl Comparison {
         }
     }
 
-    /// Whether it is the opposite of an equality.
+    /// Returns whether it is `!==` or `!=`.
     pub(crate) fn is_negated(self) -> bool {
         matches!(self, Comparison::StrictNotEqual | Comparison::NotEqual)
     }
 
-    /// Whether a step that says less has its operands in reverse.
+    /// Returns whether its fused jump has swapped operands.
     pub(crate) fn is_reversed(self) -> bool {
         matches!(self, Comparison::Greater | Comparison::GreaterOrEqual)
     }
 
-    /// Of two numbers. Without jumps: which comparison it is cannot be foreseen.
+    /// Compares two numbers without branching, because the operator is hard to predict.
     #[inline(always)]
     pub(crate) fn holds(self, left: f64, right: f64) -> bool {
         const LESS: u8 = 1;
@@ -458,7 +453,7 @@ impl Comparison {
 }
 
 impl Step {
-    /// The register that it writes, where it has the choice.
+    /// Returns its destination register, if that can be changed.
     fn to_mut(&mut self) -> Option<&mut Register> {
         match self {
             Step::Undefined { to }
@@ -502,7 +497,7 @@ impl Step {
         }
     }
 
-    /// A return of what it writes to a register, where there is a step for that.
+    /// Returns the step fused with a return of its result, if there is such a step.
     fn returned(self, from: Register, counted: u32) -> Option<Step> {
         Some(match self {
             Step::Add { to, left, right } if to == from => Step::ReturnAdd {
@@ -529,7 +524,7 @@ impl Step {
         })
     }
 
-    /// Whether it neither turns the flow nor calls.
+    /// Returns false for calls, returns, handlers and stack instructions.
     fn is_plain(self) -> bool {
         !matches!(
             self,
@@ -548,7 +543,7 @@ impl Step {
         )
     }
 
-    /// The same jump on the opposite condition; nothing where it always jumps, or never.
+    /// Returns the conditional jump with the opposite condition, if there is one.
     fn inverted(mut self) -> Option<Step> {
         match &mut self {
             Step::JumpIf(when, ..)
@@ -568,7 +563,7 @@ impl Step {
         Some(self)
     }
 
-    /// Where it may jump to.
+    /// Returns its jump target, if any.
     fn target_mut(&mut self) -> Option<&mut Target> {
         match self {
             Step::Jump(target)
@@ -592,7 +587,7 @@ impl Step {
 }
 
 impl Target {
-    /// An instruction, until it is known which step it begins.
+    /// Creates a target that holds an instruction index until the step index is known.
     fn instruction(at: u32) -> Target {
         Target {
             step: at,

@@ -1,8 +1,7 @@
-//! From the instructions of a verified function to its steps.
+//! Translates the stack instructions of a verified function to register steps.
 //!
-//! Before: the verifier, which has found the height of the operands at each instruction. After:
-//! `builder`, which knows where operands are. An instruction that only moves operands makes no step;
-//! one that nothing is gained for becomes `Step::Stack`.
+//! An instruction that only moves operands produces no step. One that has no faster register form becomes
+//! `Step::Stack`.
 
 use super::builder::{Builder, Symbol};
 use super::{Comparison, Operator, Origin, Step, Steps, Target};
@@ -10,7 +9,7 @@ use crate::bytecode::verify;
 use crate::bytecode::{Code, Function, Instruction};
 use crate::data::{Data, FunctionIndex};
 
-/// The steps of a function whose operands have these heights (`None`: never reached).
+/// Translates a function, given the stack height before each instruction (`None` if it is unreachable).
 pub(crate) fn translate(code: &Code, index: FunctionIndex, heights: &[Option<u32>]) -> Steps {
     let function = code.function(index);
     let instructions = &function.instructions;
@@ -151,7 +150,7 @@ fn unary(builder: &mut Builder, step: impl FnOnce(u16, u16) -> Step) {
     builder.emit_operand(step(to, from));
 }
 
-/// Reads a property; one of a property that was just read is read in the same step.
+/// Emits a property read, merging it with a directly preceding one into a path.
 fn property(builder: &mut Builder, key: u32) {
     let from = builder.pop_register();
     let to = builder.next_register();
@@ -162,7 +161,7 @@ fn property(builder: &mut Builder, key: u32) {
     };
     let (object, mut keys) = match before {
         Some(Step::GetProperty { object, key, .. }) => (object, vec![key]),
-        // The path of the last step is the last path.
+        // The last step's path is the most recently added one.
         Some(Step::GetPath { object, .. }) => {
             (object, builder.paths.pop().unwrap_or_default().into_vec())
         }
@@ -180,7 +179,7 @@ fn property(builder: &mut Builder, key: u32) {
     let path = builder.paths.len() as u32;
     builder.paths.push(keys.into_boxed_slice());
     builder.emit_operand(Step::GetPath { to, object, path });
-    // An error is about one of the keys: each is an instruction behind the first.
+    // The keys are consecutive instructions, so the first one locates the error of any key.
     builder.about(first.map_or(builder.at, |origin| origin.place));
 }
 
@@ -256,13 +255,13 @@ fn arithmetic(builder: &mut Builder, operator: Instruction) {
     });
 }
 
-/// Ends the call with the topmost operand, so many instructions behind its first; the return itself stands at
-/// a place.
+/// Emits a return of the top operand. `counted` is the instruction offset for metering, and `site` the return
+/// instruction.
 fn return_step(builder: &mut Builder, counted: u32, place: u32) {
     let from = builder.pop_register();
     let last = builder.last().filter(|_| from == builder.next_register());
     match last.and_then(|step| step.returned(from, counted)) {
-        // An error is about the operation, and so is what is counted then.
+        // Errors point at the operation, and are metered up to it.
         Some(step) => {
             builder.replace_last(step);
             builder.turns_at(counted, place);
@@ -271,11 +270,10 @@ fn return_step(builder: &mut Builder, counted: u32, place: u32) {
     }
 }
 
-/// The most steps of a condition that stand in a loop twice.
+/// The maximum number of steps of a loop condition that are duplicated at the end of the loop.
 const CONDITION_MAX: u32 = 4;
 
-/// Jumps always. What would follow at once is done instead where it is short: a return, or the condition
-/// of a loop.
+/// Emits an unconditional jump. If its target is a return or a short loop condition, that is inlined instead.
 fn jump(builder: &mut Builder, function: &Function, step_of: &[u32], to: u32) {
     let at = builder.at;
     if function.instructions[to as usize] == Instruction::Return {
@@ -289,7 +287,7 @@ fn jump(builder: &mut Builder, function: &Function, step_of: &[u32], to: u32) {
         builder.emit(Step::Jump(Target::instruction(to)));
         return;
     };
-    // Counted as if they stood here, behind the jump.
+    // Meter the copies as if they followed the jump.
     for (step, origin) in steps {
         let end = at + 1 + origin.end - to;
         let mut again = step;
@@ -307,7 +305,7 @@ fn jump(builder: &mut Builder, function: &Function, step_of: &[u32], to: u32) {
     }
 }
 
-/// The steps from one on up to a jump on a condition, where they are few and plain.
+/// Returns the steps from `from` up to a conditional jump, if they are few and simple.
 fn condition(builder: &Builder, from: u32, to: u32) -> Option<Vec<(Step, Origin)>> {
     let mut steps = Vec::new();
     for at in from..from + CONDITION_MAX {
@@ -327,7 +325,7 @@ fn condition(builder: &Builder, from: u32, to: u32) -> Option<Vec<(Step, Origin)
     None
 }
 
-/// Jumps on a condition, returns, and the others.
+/// Translates conditional jumps, returns and the remaining instructions.
 fn flow(builder: &mut Builder, code: &Code, instruction: Instruction) {
     use Instruction::*;
     let target = Target::instruction(instruction.target().unwrap_or(0));
@@ -375,7 +373,7 @@ fn flow(builder: &mut Builder, code: &Code, instruction: Instruction) {
     }
 }
 
-/// Calls, and what is left to the stack.
+/// Translates calls and the instructions without a register form.
 fn calls(builder: &mut Builder, code: &Code, instruction: Instruction) {
     use Instruction::*;
     match instruction {
@@ -410,7 +408,7 @@ fn calls(builder: &mut Builder, code: &Code, instruction: Instruction) {
     }
 }
 
-/// Leaves an instruction to the stack.
+/// Emits a `Step::Stack` for an instruction.
 fn on_stack(builder: &mut Builder, code: &Code, instruction: Instruction) {
     builder.settle_all();
     let before = builder.symbols.len();
@@ -424,7 +422,7 @@ fn on_stack(builder: &mut Builder, code: &Code, instruction: Instruction) {
     (0..pushes).for_each(|_| builder.symbols.push(Symbol::Here));
 }
 
-/// Puts the operands of a call into their registers and takes so many; where the first of them is.
+/// Moves the operands of a call into registers and pops `taken` of them. Returns the first register.
 fn call(builder: &mut Builder, taken: usize) -> u16 {
     builder.settle_all();
     let kept = builder.symbols.len() - taken;
@@ -439,7 +437,7 @@ fn jump_and_keep(builder: &mut Builder, step: impl FnOnce(u16) -> Step) {
     builder.symbols.pop();
 }
 
-/// Jumps on a condition, together with the comparison that made it.
+/// Emits a conditional jump, fused with the preceding comparison if possible.
 fn jump_if(builder: &mut Builder, wanted: bool, target: Target) {
     let from = builder.pop_register();
     let made_here = from == builder.next_register();
@@ -492,7 +490,7 @@ fn jump_compare(
     }
 }
 
-/// `==` and `!=` with a number have no jump of their own.
+/// Returns `None` for `==` and `!=`, which have no fused jump with an integer.
 fn jump_compare_integer(
     wanted: bool,
     comparison: Comparison,

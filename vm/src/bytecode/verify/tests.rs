@@ -1,4 +1,4 @@
-//! Tests of the verifier: what it accepts and refuses.
+//! Tests of the bytecode verifier.
 
 use super::*;
 use crate::data::FunctionIndex;
@@ -48,10 +48,10 @@ fn unsound_code_is_refused() {
             },
             Return,
         ],
-        // A loop that pushes in each round.
+        // A loop that pushes in each iteration.
         vec![Integer(1), Jump(0)],
         vec![PopHandler, Undefined, Return],
-        // One way pushes more than the other.
+        // One path pushes more than the other.
         vec![True, JumpIfFalse(3), True, True, Return],
     ] {
         assert!(

@@ -1,20 +1,19 @@
-//! What is wrong with the text of a cron, said by its cause.
+//! Explains why a cron expression is invalid.
 //!
-//! Before it: a text that cannot be read, or that cannot be meant. Guarantees: the cause is named before what only
-//! follows from it: a blank behind a comma is not a field too many.
+//! It reports the root cause: a space after a comma is reported as such, and not as an extra field.
 
 use chrono_tz::Tz;
 
 use super::parse;
 use crate::text::closest;
 
-/// A field of a cron.
+/// A field of a cron expression.
 pub(super) struct Field {
     name: &'static str,
     takes: &'static str,
     first: u32,
     last: u32,
-    /// Names of its values, from the first on.
+    /// The names of its values, starting at `first`.
     names: &'static [&'static str],
 }
 
@@ -38,31 +37,41 @@ const fn field(
     }
 }
 
-/// The fields of a cron, with what each takes.
+/// The fields of a cron expression, with their allowed values.
 pub(super) const FIELDS: [Field; 5] = [
-    field("minute", "0 to 59, as `30`, `0,30` or `*/15`", (0, 59), &[]),
-    field("hour", "0 to 23, as `6`, `8-17` or `*/2`", (0, 23), &[]),
+    field(
+        "minute",
+        "0 to 59, such as `30`, `0,30` or `*/15`",
+        (0, 59),
+        &[],
+    ),
+    field(
+        "hour",
+        "0 to 23, such as `6`, `8-17` or `*/2`",
+        (0, 23),
+        &[],
+    ),
     field(
         "day of the month",
-        "1 to 31 and `L` for the last, as `1`, `1,15` or `L`",
+        "1 to 31 or `L` for the last day, such as `1`, `1,15` or `L`",
         (1, 31),
         &[],
     ),
     field(
         "month",
-        "1 to 12 or JAN to DEC, as `3`, `JAN,JUL` or `*/3`",
+        "1 to 12 or JAN to DEC, such as `3`, `JAN,JUL` or `*/3`",
         (1, 12),
         &MONTHS,
     ),
     field(
         "day of the week",
-        "0 to 7 or SUN to SAT, as `1-5`, `MON` or `FRI#2` for the second Friday",
+        "0 to 7 or SUN to SAT, such as `1-5`, `MON` or `FRI#2` for the second Friday",
         (0, 6),
         &DAYS,
     ),
 ];
 
-/// The names that stand for a whole cron.
+/// The aliases for whole expressions.
 pub(super) const NAMES: [&str; 6] = [
     "@hourly",
     "@daily",
@@ -73,7 +82,7 @@ pub(super) const NAMES: [&str; 6] = [
 ];
 
 impl Field {
-    /// A value of it, a number or a name.
+    /// Parses a number or a name.
     fn value(&self, text: &str) -> Option<u32> {
         let named = self
             .names
@@ -85,7 +94,7 @@ impl Field {
         }
     }
 
-    /// A range that goes down, with what was meant.
+    /// Explains a descending range.
     fn downwards(&self, part: &str) -> Option<String> {
         let (from, to) = part.split_once('-')?;
         let (from, to) = (self.value(from)?, self.value(to)?);
@@ -93,13 +102,13 @@ impl Field {
         let goes_over = (first..=last).contains(&from) && (first..=last).contains(&to) && from > to;
         goes_over.then(|| {
             format!(
-                "`{part}` goes over the end of the {}: write `{from}-{last},{first}-{to}`",
+                "the range `{part}` wraps around the last {}; write `{from}-{last},{first}-{to}`",
                 self.name
             )
         })
     }
 
-    /// A step that leads out of what it goes over, so that only the first value is left.
+    /// Explains a step that is larger than its range.
     fn too_long_step(&self, part: &str) -> Option<String> {
         let (over, step) = part.split_once('/')?;
         let step: u32 = step.parse().ok()?;
@@ -111,22 +120,22 @@ impl Field {
         let values = to.saturating_sub(from) + 1;
         (step > values).then(|| {
             format!(
-                "`{part}` is wrong as the {}: a step of {step} leads out of the {values} values that it goes over, \
-                 and `{from}` alone would be left. A rest of any length is a `delay` in a loop",
+                "the step in `{part}` is too large for the {}: {step} exceeds the {values} values of its range, \
+                 so only `{from}` would match; for other intervals, use `delay` in a loop",
                 self.name
             )
         })
     }
 }
 
-/// What is wrong with the fields of a cron that cannot be read.
+/// Explains why an expression failed to parse.
 pub(super) fn of(fields: &[&str]) -> String {
     if let [name, ..] = fields
         && name.starts_with('@')
     {
         return match closest(name, NAMES.into_iter()) {
-            Some(guess) => format!("`{name}` is not known, did you mean `{guess}`?"),
-            None => format!("there are {}", NAMES.join(", ")),
+            Some(guess) => format!("unknown alias `{name}`; did you mean `{guess}`?"),
+            None => format!("unknown alias; expected one of {}", NAMES.join(", ")),
         };
     }
     if fields.len() != FIELDS.len() {
@@ -135,7 +144,7 @@ pub(super) fn of(fields: &[&str]) -> String {
             .unwrap_or_else(|| count(fields));
     }
     for (at, field) in FIELDS.iter().enumerate() {
-        // Each part on its own: what else stands in the text is not to blame.
+        // Parse each part separately, so that errors elsewhere do not affect it.
         let is_wrong = |part: &&str| {
             let mut alone = ["*"; FIELDS.len()];
             alone[at] = part;
@@ -144,17 +153,17 @@ pub(super) fn of(fields: &[&str]) -> String {
         if let Some(part) = fields[at].split(',').find(is_wrong) {
             let general = || {
                 format!(
-                    "`{part}` is wrong as the {}, which takes {}",
+                    "`{part}` is not a valid {}; expected {}",
                     field.name, field.takes
                 )
             };
             return field.downwards(part).unwrap_or_else(general);
         }
     }
-    "its fields do not go together".to_owned()
+    "its fields are incompatible".to_owned()
 }
 
-/// A step of a cron that can be read, but not be meant.
+/// Finds a step that parses but is larger than its range.
 pub(super) fn too_long_step(fields: &[&str]) -> Option<String> {
     let mut parts = FIELDS
         .iter()
@@ -163,7 +172,7 @@ pub(super) fn too_long_step(fields: &[&str]) -> Option<String> {
     parts.find_map(|(field, part)| field.too_long_step(part))
 }
 
-/// A zone that does not stand before the cron as `TZ=Zone/Name`.
+/// Explains a time zone that is not written as a `TZ=Zone/Name` prefix.
 fn zone(fields: &[&str]) -> Option<String> {
     let named = fields.iter().find_map(|text| {
         let (before, name) = text.split_once('=').unwrap_or(("", *text));
@@ -177,12 +186,12 @@ fn zone(fields: &[&str]) -> Option<String> {
         .filter(|other| *other != text)
         .collect();
     Some(format!(
-        "a zone stands before the cron, as `TZ={name} {}`",
+        "the time zone must come first, as in `TZ={name} {}`",
         rest.join(" ")
     ))
 }
 
-/// A blank inside of a field.
+/// Explains a space inside a field.
 fn blank(fields: &[&str]) -> Option<String> {
     const JOINS: [char; 3] = [',', '-', '/'];
     let mut joined = String::new();
@@ -194,18 +203,18 @@ fn blank(fields: &[&str]) -> Option<String> {
         joined.push_str(field);
     }
     let is_torn = joined.split(' ').count() < fields.len();
-    is_torn.then(|| format!("there is a blank inside of a field: write `{joined}`"))
+    is_torn.then(|| format!("a field contains a space; write `{joined}`"))
 }
 
 fn count(fields: &[&str]) -> String {
     let count = fields.len();
     let seconds = match fields {
         [_, rest @ ..] if parse(&rest.join(" ")).is_some() && rest.len() == FIELDS.len() => {
-            ": seconds are none of them"
+            " (seconds are not supported)"
         }
         _ => "",
     };
-    format!("a cron has five fields, this has {count}{seconds}")
+    format!("expected 5 fields, got {count}{seconds}")
 }
 
 #[cfg(test)]
@@ -218,17 +227,20 @@ mod tests {
         let error = |text: &str| Schedule::parse(text, Missed::Skip).unwrap_err().to_string();
         assert_eq!(
             error("TZ=Mars/Base 0 6 * * *"),
-            "there is no time zone `Mars/Base`"
+            "unknown time zone `Mars/Base`"
         );
         assert_eq!(
             error("TZ=Europe/Berln 0 6 * * *"),
-            "there is no time zone `Europe/Berln`, did you mean `Europe/Berlin`?"
+            "unknown time zone `Europe/Berln`; did you mean `Europe/Berlin`?"
         );
         assert_eq!(
             error("TZ=America/New York 0 6 * * *"),
-            "there is no time zone `America/New York`, did you mean `America/New_York`?"
+            "unknown time zone `America/New York`; did you mean `America/New_York`?"
         );
-        assert_eq!(error("0 0 30 2 *"), "`0 0 30 2 *` never comes");
+        assert_eq!(
+            error("0 0 30 2 *"),
+            "the schedule `0 0 30 2 *` never matches"
+        );
         for wrong in [
             "",
             "6",
@@ -238,7 +250,7 @@ mod tests {
             "TZ=Europe/Berlin",
         ] {
             assert!(
-                error(wrong).contains("is no schedule"),
+                error(wrong).contains("invalid schedule"),
                 "{wrong}: {}",
                 error(wrong)
             );
@@ -248,52 +260,52 @@ mod tests {
     #[test]
     fn the_part_that_is_wrong_is_named_with_what_would_be_right() {
         let cases = [
-            (
-                "61 * * * *",
-                "`61` is wrong as the minute, which takes 0 to 59",
-            ),
-            ("0,75 6 * * *", "`75` is wrong as the minute"),
-            (
-                "0 24 * * *",
-                "`24` is wrong as the hour, which takes 0 to 23",
-            ),
+            ("61 * * * *", "`61` is not a valid minute; expected 0 to 59"),
+            ("0,75 6 * * *", "`75` is not a valid minute"),
+            ("0 24 * * *", "`24` is not a valid hour; expected 0 to 23"),
             (
                 "0 6 32 * *",
-                "`32` is wrong as the day of the month, which takes 1 to 31",
+                "`32` is not a valid day of the month; expected 1 to 31",
             ),
             (
                 "0 6 * 13 *",
-                "`13` is wrong as the month, which takes 1 to 12 or JAN to DEC",
+                "`13` is not a valid month; expected 1 to 12 or JAN to DEC",
             ),
             (
                 "0 6 * * MO",
-                "`MO` is wrong as the day of the week, which takes 0 to 7 or SUN to SAT",
+                "`MO` is not a valid day of the week; expected 0 to 7 or SUN to SAT",
             ),
             ("0 17-9 * * *", "write `17-23,0-9`"),
             ("0 6 * * FRI-MON", "write `5-6,0-1`"),
             (
                 "*/90 * * * *",
-                "`*/90` is wrong as the minute: a step of 90",
+                "the step in `*/90` is too large for the minute: 90",
             ),
-            ("0 6 * * 1-5/9", "`1-5/9` is wrong as the day of the week"),
+            (
+                "0 6 * * 1-5/9",
+                "the step in `1-5/9` is too large for the day of the week",
+            ),
             (
                 "CRON_TZ=Europe/Berlin 0 6 * * *",
-                "as `TZ=Europe/Berlin 0 6 * * *`",
+                "as in `TZ=Europe/Berlin 0 6 * * *`",
             ),
             (
                 "CLOCK=Europe/Berlin 0 6 * * *",
-                "as `TZ=Europe/Berlin 0 6 * * *`",
+                "as in `TZ=Europe/Berlin 0 6 * * *`",
             ),
-            ("0 6 * * * Europe/Berlin", "as `TZ=Europe/Berlin 0 6 * * *`"),
+            (
+                "0 6 * * * Europe/Berlin",
+                "as in `TZ=Europe/Berlin 0 6 * * *`",
+            ),
             ("0 6, 18 * * *", "write `0 6,18 * * *`"),
             ("0 6 * * 1 - 5", "write `0 6 * * 1-5`"),
-            ("*/0 * * * *", "`*/0` is wrong as the minute"),
-            ("6 * * *", "a cron has five fields, this has 4"),
-            ("0 0 6 * * *", "this has 6: seconds are none of them"),
-            ("@dayly", "`@dayly` is not known, did you mean `@daily`?"),
+            ("*/0 * * * *", "`*/0` is not a valid minute"),
+            ("6 * * *", "expected 5 fields, got 4"),
+            ("0 0 6 * * *", "got 6 (seconds are not supported)"),
+            ("@dayly", "unknown alias `@dayly`; did you mean `@daily`?"),
             (
                 "@sometimes",
-                "there are @hourly, @daily, @weekly, @monthly, @yearly, @annually",
+                "expected one of @hourly, @daily, @weekly, @monthly, @yearly, @annually",
             ),
         ];
         for (text, said) in cases {

@@ -1,35 +1,34 @@
-//! The change of clocks: each time that a clock on the wall can show is taken once.
+//! Daylight saving rules for schedules that name specific hours.
 //!
-//! Before it: a cron that names hours, in a zone. Guarantees: a time that the clock shows twice is taken when it
-//! comes first, one that the clock leaves out right after the gap. Crons that run in every hour do not come here:
-//! they run in each hour that passes.
+//! A wall-clock time that occurs twice fires at its first occurrence. One that is skipped fires right after the gap.
+//! Schedules that run every hour do not use these rules, and fire in every elapsed hour.
 
 use chrono::{DateTime, Duration, LocalResult, NaiveDateTime, TimeZone, Utc};
 use chrono_tz::Tz;
 use croner::Cron;
 
-/// Longer than any gap: an island that changes the side of the date line leaves out a day.
+/// Longer than any gap. A zone that crosses the date line skips a whole day.
 const AROUND_GAP: Duration = Duration::hours(48);
 
-/// The first time behind `after`.
+/// Returns the first scheduled time after `after`.
 pub(super) fn next(cron: &Cron, zone: Tz, after: DateTime<Utc>) -> Option<DateTime<Utc>> {
     let mut shown = after.with_timezone(&zone).naive_local();
     loop {
         shown = cron.find_next_occurrence(&shown, false).ok()?;
         let time = first_instant(zone, shown)?;
-        // Where the clock was set back, what it shows now was there before.
+        // If the clock was set back, this wall-clock time may already have occurred.
         if time > after {
             return Some(time);
         }
     }
 }
 
-/// The last time until `until`, which counts.
+/// Returns the last scheduled time at or before `until`.
 pub(super) fn last(cron: &Cron, zone: Tz, until: DateTime<Utc>) -> Option<DateTime<Utc>> {
     let mut shown = until.with_timezone(&zone).naive_local();
     let before = cron.find_previous_occurrence(&shown, true).ok();
     let mut last = before.and_then(|shown| first_instant(zone, shown));
-    // Where the clock was set back, it has shown later times already.
+    // If the clock was set back, later wall-clock times may already have occurred.
     while let Ok(later) = cron.find_next_occurrence(&shown, false) {
         match first_instant(zone, later) {
             Some(time) if time <= until => (shown, last) = (later, Some(time)),
@@ -39,7 +38,7 @@ pub(super) fn last(cron: &Cron, zone: Tz, until: DateTime<Utc>) -> Option<DateTi
     last
 }
 
-/// When the clocks of a zone first show a time, or have gone past it.
+/// Returns the first instant at which a zone's clock reaches or passes a wall-clock time.
 fn first_instant(zone: Tz, shown: NaiveDateTime) -> Option<DateTime<Utc>> {
     match zone.from_local_datetime(&shown) {
         LocalResult::Single(time) | LocalResult::Ambiguous(time, _) => {
@@ -49,7 +48,7 @@ fn first_instant(zone: Tz, shown: NaiveDateTime) -> Option<DateTime<Utc>> {
     }
 }
 
-/// The first second in which the clocks have gone past a time that they leave out.
+/// Returns the first second after the gap that skips a wall-clock time.
 fn end_of_gap(zone: Tz, left_out: NaiveDateTime) -> Option<DateTime<Utc>> {
     let is_past = |second: i64| {
         let time = Utc.timestamp_opt(second, 0).single()?;

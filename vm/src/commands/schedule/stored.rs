@@ -1,7 +1,6 @@
-//! A schedule as programs hold it.
+//! The encoding of a schedule in a program.
 //!
-//! Guarantees: a schedule without `overlap` has the bytes that it had before there was that option, so that its program
-//! keeps its hash.
+//! A schedule without `overlap` has the same bytes as before that option existed, so its program keeps its hash.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,8 +12,7 @@ pub(super) struct Stored {
     left: Left,
 }
 
-/// What becomes of times at which nothing could be started, and in the last three of those at which a run still works.
-/// Variants are only ever appended.
+/// The `missed` option, combined with `overlap: "skip"` in the last three variants. Variants must only be appended.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 enum Left {
     Skip,

@@ -1,4 +1,4 @@
-//! Which times a schedule has, also in the nights in which clocks change.
+//! Tests of scheduled times, including daylight saving changes.
 
 use super::*;
 
@@ -65,7 +65,7 @@ fn the_last_time_is_looked_up_backwards() {
     assert_eq!(last("2026-11-25T06:00:00.001Z"), "2026-11-25T06:00:00Z");
 }
 
-/// The times of a cron in Berlin between two instants.
+/// Returns the times of a schedule in Berlin between two instants.
 fn between(cron: &str, (from, to): (&str, &str)) -> Vec<String> {
     let schedule = Schedule::parse(&format!("TZ=Europe/Berlin {cron}"), Missed::All).unwrap();
     let at = |text: &str| text.parse::<DateTime<Utc>>().unwrap().timestamp_millis() as u64;
@@ -78,7 +78,7 @@ fn between(cron: &str, (from, to): (&str, &str)) -> Vec<String> {
 
 /// Clocks go back from 03:00 to 02:00 at 01:00 UTC.
 const AUTUMN: (&str, &str) = ("2026-10-24T21:00:00Z", "2026-10-25T04:00:00Z");
-/// Clocks go on from 02:00 to 03:00 at 01:00 UTC.
+/// Clocks go forward from 02:00 to 03:00 at 01:00 UTC.
 const SPRING: (&str, &str) = ("2027-03-27T22:00:00Z", "2027-03-28T04:00:00Z");
 
 #[test]
@@ -86,7 +86,7 @@ fn each_time_of_the_clock_is_taken_once_in_both_nights() {
     for (cron, autumn, spring) in [
         ("30 2 * * *", vec!["00:30"], vec!["01:00"]),
         ("30 2,14 * * *", vec!["00:30"], vec!["01:00"]),
-        // Both are left out in spring: one run comes right after the gap.
+        // Spring skips both times, and one run starts right after the gap.
         ("0,30 2 * * *", vec!["00:00", "00:30"], vec!["01:00"]),
         ("*/30 2 * * *", vec!["00:00", "00:30"], vec!["01:00"]),
         (
@@ -167,7 +167,7 @@ fn programs_that_were_compiled_before_keep_their_times() {
         ["2026-10-25T00:30:00Z", "2026-10-25T01:30:00Z"]
     );
     before.check().unwrap();
-    // A step that scripts may not have any more is one that stored programs may have.
+    // Stored programs may have a step that the compiler now rejects.
     let stored = Schedule {
         text: "*/90 * * * *".to_owned(),
         missed: before.missed,

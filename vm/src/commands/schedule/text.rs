@@ -1,52 +1,51 @@
-//! The text of a schedule: a zone, and the five fields of a cron.
+//! Parses a schedule: an optional time zone and a cron expression.
 //!
-//! Before it: a script, or a program that was compiled earlier. Guarantees: what a program holds means the same for
-//! ever; what scripts may say is checked more closely, with the cause (`causes`) where it cannot be meant.
+//! The meaning of a stored schedule never changes. Schedules in new scripts are validated more strictly.
 
 use chrono_tz::Tz;
 use croner::{Cron, JobType};
 
 use super::{causes, parse, zones};
 
-/// What stands before a zone in scripts.
+/// The time zone prefix in scripts.
 const ZONE: &str = "TZ=";
 
-/// What stands there in programs where the cron names hours: each time of the clock is taken once (`clocks`).
+/// The prefix that replaces it in a program if the daylight saving rules for specific hours apply.
 const CLOCK: &str = "CLOCK=";
 
-/// Why a text is no schedule.
+/// The reason why a schedule is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ScheduleError {
-    /// A zone that the table does not have.
-    #[error("there is no time zone `{name}`{}", guessed(.guess))]
+    /// The time zone is unknown.
+    #[error("unknown time zone `{name}`{}", guessed(.guess))]
     Zone {
-        /// What was read.
+        /// The given name.
         name: String,
-        /// The zone that was probably meant.
+        /// A suggested zone.
         guess: Option<&'static str>,
     },
-    /// Not the text of a cron.
-    #[error("`{text}` is no schedule: {reason}")]
+    /// The cron expression is invalid.
+    #[error("invalid schedule `{text}`: {reason}")]
     Pattern {
-        /// What was read.
+        /// The given expression.
         text: String,
-        /// What is wrong.
+        /// The problem.
         reason: String,
     },
-    /// A time that does not exist, such as the 30th of February.
-    #[error("`{0}` never comes")]
+    /// It matches no real date, as with February 30.
+    #[error("the schedule `{0}` never matches")]
     Never(String),
 }
 
-/// What a text says.
+/// A parsed schedule.
 pub(super) struct Times {
     pub(super) cron: Cron,
     pub(super) zone: Tz,
-    /// Each time that the clock shows is taken once.
+    /// Whether each wall-clock time fires exactly once.
     pub(super) by_the_clock: bool,
 }
 
-/// Reads what a program holds.
+/// Parses a stored schedule.
 pub(super) fn read(text: &str) -> Result<Times, ScheduleError> {
     let clock = text.strip_prefix(CLOCK);
     let (zone, pattern) = match clock.or_else(|| text.strip_prefix(ZONE)) {
@@ -71,7 +70,7 @@ pub(super) fn read(text: &str) -> Result<Times, ScheduleError> {
     })
 }
 
-/// Reads the text of a script; gives what a program holds of it.
+/// Validates the schedule of a script, and returns its stored form.
 pub(super) fn of_script(text: &str) -> Result<String, ScheduleError> {
     if text.starts_with(CLOCK) {
         let fields: Vec<&str> = text.split_whitespace().collect();
@@ -83,7 +82,7 @@ pub(super) fn of_script(text: &str) -> Result<String, ScheduleError> {
     if let Some(reason) = causes::too_long_step(&fields) {
         return Err(refused(pattern, reason));
     }
-    // A single time of the day has the rule of `clocks` by itself, and a cron of every hour none.
+    // The cron library already fires a single daily time once, and hourly schedules need no such rule.
     let names_hours = times.cron.pattern.hours.values().len() < 24;
     let names_several = times.cron.determine_job_type() == JobType::IntervalWildcard;
     Ok(match text.strip_prefix(ZONE) {
@@ -92,7 +91,7 @@ pub(super) fn of_script(text: &str) -> Result<String, ScheduleError> {
     })
 }
 
-/// What a program holds, as the script has it.
+/// Converts a stored schedule back to the form that the script wrote.
 pub(super) fn shown(text: &str) -> String {
     match text.strip_prefix(CLOCK) {
         Some(rest) => format!("{ZONE}{rest}"),
@@ -107,7 +106,7 @@ fn refused(pattern: &str, reason: String) -> ScheduleError {
     }
 }
 
-/// The error of a zone that is not known. Its name may have a blank, before the five fields.
+/// Returns the error for an unknown zone. Its name may contain a space, so it is everything before the five fields.
 fn unknown_zone(rest: &str) -> ScheduleError {
     let words: Vec<&str> = rest.split_whitespace().collect();
     let of_name = words.len().saturating_sub(causes::FIELDS.len()).max(1);
@@ -119,5 +118,5 @@ fn unknown_zone(rest: &str) -> ScheduleError {
 }
 
 fn guessed(guess: &Option<&'static str>) -> String {
-    guess.map_or_else(String::new, |guess| format!(", did you mean `{guess}`?"))
+    guess.map_or_else(String::new, |guess| format!("; did you mean `{guess}`?"))
 }

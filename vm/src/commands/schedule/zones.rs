@@ -1,17 +1,17 @@
-//! Which zone a name that is none was meant to be.
+//! Suggests a time zone for a misspelt name.
 //!
-//! Guarantees: who takes a guess does not run hours off. An abbreviation such as `IST` belongs to several places, so
-//! there is none for it; of names that are alike one is guessed only where all of them have the same clocks.
+//! A wrong suggestion could shift a schedule by hours. Ambiguous abbreviations such as `IST` therefore get none, and a
+//! name is suggested only if all similar zones have the same offsets.
 
 use chrono::{NaiveDate, NaiveDateTime, Offset, TimeZone};
 use chrono_tz::{TZ_VARIANTS, Tz};
 
 use crate::text::distance;
 
-/// How many letters of a name may be wrong.
+/// The maximum edit distance.
 const WRONG_MAX: usize = 2;
 
-/// The months in which clocks are compared: twenty years.
+/// The number of months over which offsets are compared.
 const MONTHS: u32 = 240;
 
 pub(super) fn guess(name: &str) -> Option<&'static str> {

@@ -1,7 +1,7 @@
-//! Checks one instruction: what it opens, leaves and is given.
+//! Checks one instruction against its blocks and operands.
 //!
-//! The blocks themselves are checked before. What encloses other commands in a special way (loops over
-//! items, branches, attempts, sagas) is checked in `nesting`.
+//! The blocks have already been checked. `nesting` handles the instructions of loops over items, branches, attempts and
+//! sagas.
 
 use super::{ControlError, error};
 use crate::commands::code::{ControlCode, Layout};
@@ -9,7 +9,7 @@ use crate::commands::instruction::{
     Block, BlockIndex, BlockKind, Handle, Instruction, Operand, OperandIndex, Timeout,
 };
 
-/// Checks one instruction.
+/// The context for checking one instruction.
 pub(super) struct Checker<'a> {
     pub(super) code: &'a ControlCode,
     pub(super) layout: &'a Layout,
@@ -24,7 +24,9 @@ impl Checker<'_> {
             && self.block(block)?.kind.has_branches()
             && !self.joins(block)
         {
-            return Err(self.error("it stands in a parallel but in none of its branches"));
+            return Err(
+                self.error("the instruction is in a parallel block but in none of its branches")
+            );
         }
         match self.instruction() {
             Instruction::Noop
@@ -76,7 +78,7 @@ impl Checker<'_> {
         .and_then(|()| self.falls_through())
     }
 
-    /// Whether a branch waits here for those that it has opened in a block.
+    /// Returns whether the instruction is the join of a block.
     fn joins(&self, block: BlockIndex) -> bool {
         match self.instruction() {
             Instruction::ParallelJoin { block: own }
@@ -85,7 +87,7 @@ impl Checker<'_> {
         }
     }
 
-    /// Instructions that open and leave nothing.
+    /// Checks an instruction that neither enters nor leaves a block.
     fn simple(&self) -> Result<(), ControlError> {
         match self.instruction() {
             Instruction::Noop => Ok(()),
@@ -118,13 +120,13 @@ impl Checker<'_> {
             Instruction::TaskFail { error } => self.operand(*error),
             Instruction::React { function } if self.at == 0 => self.operand(*function),
             Instruction::React { .. } => {
-                Err(self.error("a reactive function does not stand at the beginning"))
+                Err(self.error("a reactive function is not the first instruction"))
             }
             _ => Err(self.other_family()),
         }
     }
 
-    /// Instructions that open a block with a value, or a plain one.
+    /// Checks an instruction that enters a block.
     fn opening(&self) -> Result<(), ControlError> {
         let message = |kind: &BlockKind| matches!(kind, BlockKind::Message { .. });
         match self.instruction() {
@@ -178,7 +180,7 @@ impl Checker<'_> {
         }
     }
 
-    /// Instructions that start a child or wait for its end.
+    /// Checks an instruction that starts a child or waits for its result.
     fn child(&self) -> Result<(), ControlError> {
         match self.instruction() {
             Instruction::BlockEnterResult {
@@ -205,7 +207,7 @@ impl Checker<'_> {
             } => {
                 self.operand(*config)?;
                 if worker.0 as usize >= self.worker_count {
-                    return Err(self.error("it spawns a worker that is not in the program"));
+                    return Err(self.error("the spawned worker is not in the program"));
                 }
                 self.enters(*block, |kind| matches!(kind, BlockKind::Child { .. }))
             }
@@ -213,7 +215,7 @@ impl Checker<'_> {
         }
     }
 
-    /// Instructions that leave a block or loop, or begin a loop again.
+    /// Checks an instruction that leaves a block or repeats a loop.
     fn leaving(&self) -> Result<(), ControlError> {
         match self.instruction() {
             Instruction::BlockBreak { block } => self.leaves(*block, false),
@@ -231,7 +233,7 @@ impl Checker<'_> {
     }
 
     pub(super) fn other_family(&self) -> ControlError {
-        self.error("it is checked as an instruction of another family")
+        self.error("the instruction was passed to the wrong check")
     }
 
     pub(super) fn instruction(&self) -> &Instruction {
@@ -246,7 +248,7 @@ impl Checker<'_> {
         self.kind_of(handle, |kind| matches!(kind, BlockKind::Message { .. }))
     }
 
-    /// What comes next must stand in the same blocks, where the instruction does not jump.
+    /// Checks that an instruction that falls through stays in the same block.
     fn falls_through(&self) -> Result<(), ControlError> {
         let goes_on = matches!(
             self.instruction(),
@@ -272,7 +274,7 @@ impl Checker<'_> {
         );
         let next = self.layout.innermost.get(self.at as usize + 1);
         if goes_on && next != Some(&self.innermost()) {
-            return Err(self.error("it goes on into another block"));
+            return Err(self.error("execution falls through into another block"));
         }
         Ok(())
     }
@@ -285,22 +287,22 @@ impl Checker<'_> {
         self.code
             .blocks
             .get(block.0 as usize)
-            .ok_or_else(|| self.error("it names a block that is not there"))
+            .ok_or_else(|| self.error("block index out of range"))
     }
 
-    /// The block is opened here and begins at the next instruction.
+    /// Checks that a block can be entered here and starts at the next instruction.
     pub(super) fn enters(
         &self,
         index: BlockIndex,
         kind: impl Fn(&BlockKind) -> bool,
     ) -> Result<(), ControlError> {
         if self.block(index)?.start != self.at + 1 {
-            return Err(self.error("a block does not begin behind the instruction that opens it"));
+            return Err(self.error("a block does not start after the instruction that enters it"));
         }
         self.enters_elsewhere(index, kind)
     }
 
-    /// The block is opened here and begins anywhere, in the same blocks as this instruction.
+    /// Checks that a block can be entered here: it has the right kind, and its parent is the current block.
     pub(super) fn enters_elsewhere(
         &self,
         index: BlockIndex,
@@ -308,15 +310,15 @@ impl Checker<'_> {
     ) -> Result<(), ControlError> {
         let block = self.block(index)?;
         if !kind(&block.kind) {
-            return Err(self.error("it opens a block of another kind"));
+            return Err(self.error("the instruction enters a block of another kind"));
         }
         if block.parent != self.innermost() {
-            return Err(self.error("it opens a block that stands elsewhere"));
+            return Err(self.error("the instruction enters a block that has another parent"));
         }
         Ok(())
     }
 
-    /// The time of a wait, and the block that is opened when it is over.
+    /// Checks the duration and the handler of a timeout.
     fn timeout(&self, timeout: Option<&Timeout>) -> Result<(), ControlError> {
         let Some(timeout) = timeout else {
             return Ok(());
@@ -325,7 +327,7 @@ impl Checker<'_> {
         self.otherwise(timeout.otherwise)
     }
 
-    /// What is done in place of the continuation of a wait.
+    /// Checks the `otherwise` block of a wait.
     fn otherwise(&self, otherwise: Option<BlockIndex>) -> Result<(), ControlError> {
         otherwise.map_or(Ok(()), |otherwise| {
             self.enters_elsewhere(otherwise, |kind| {
@@ -334,7 +336,7 @@ impl Checker<'_> {
         })
     }
 
-    /// The block is open here, and its exit stands in its parent.
+    /// Checks that a block of the right kind can be left here.
     pub(super) fn leaves(&self, index: BlockIndex, is_loop: bool) -> Result<(), ControlError> {
         let block = self.block(index)?;
         let is_other = matches!(
@@ -346,31 +348,31 @@ impl Checker<'_> {
                 | BlockKind::Undo { .. }
         );
         if is_loop != (block.kind == BlockKind::Loop) || is_other {
-            return Err(self.error("it leaves a block of another kind"));
+            return Err(self.error("the instruction leaves a block of another kind"));
         }
         self.is_left(index)
     }
 
-    /// The block is open here, without an undo between, and its exit stands in its parent.
+    /// Checks that a block is open with no undo in between, and that its exit is in its parent.
     pub(super) fn is_left(&self, index: BlockIndex) -> Result<(), ControlError> {
         let mut around = self.around();
         let found = around.find(|block| {
             *block == index || matches!(self.kind_at(*block), Some(BlockKind::Undo { .. }))
         });
         if found != Some(index) {
-            return Err(self.error("it leaves a block that is not open"));
+            return Err(self.error("the instruction leaves a block that is not open"));
         }
         self.exits(self.block(index)?)
     }
 
     pub(super) fn exits(&self, block: &Block) -> Result<(), ControlError> {
         if self.layout.innermost.get(block.exit as usize) != Some(&block.parent) {
-            return Err(self.error("a block is left into another block"));
+            return Err(self.error("a block exits into another block than its parent"));
         }
         Ok(())
     }
 
-    /// The blocks around the instruction, innermost first.
+    /// Iterates over the enclosing blocks, innermost first.
     pub(super) fn around(&self) -> impl Iterator<Item = BlockIndex> {
         let parent = |block: &BlockIndex| self.code.blocks.get(block.0 as usize)?.parent;
         std::iter::successors(self.innermost(), parent)
@@ -396,13 +398,13 @@ impl Checker<'_> {
             .filter(|block| self.is_open(*block));
         match block {
             Some(block) if kind(&self.block(block)?.kind) => Ok(()),
-            _ => Err(self.error("a handle is used outside its block, or as something else")),
+            _ => Err(self.error("a handle is used outside its block, or has the wrong kind")),
         }
     }
 
     pub(super) fn operand(&self, index: OperandIndex) -> Result<(), ControlError> {
         let operand = self.code.operands.get(index.0 as usize);
-        match operand.ok_or_else(|| self.error("it names an operand that is not there"))? {
+        match operand.ok_or_else(|| self.error("operand index out of range"))? {
             Operand::Child(handle) => {
                 self.kind_of(*handle, |kind| matches!(kind, BlockKind::Child { .. }))
             }

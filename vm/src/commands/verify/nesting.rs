@@ -1,13 +1,13 @@
 //! Checks the instructions of loops over items, branches, attempts and sagas.
 //!
-//! Each of them belongs to a block of its kind and stands at a fixed place in it.
+//! Each of them has a fixed position in a block of a specific kind.
 
 use super::ControlError;
 use super::checker::Checker;
 use crate::commands::instruction::{BlockIndex, BlockKind, Instruction};
 
 impl Checker<'_> {
-    /// Instructions of blocks that enclose other commands in a special way.
+    /// Checks an instruction of one of these blocks.
     pub(super) fn nesting(&self) -> Result<(), ControlError> {
         match self.instruction() {
             Instruction::EachEnter { block, items } => {
@@ -17,19 +17,29 @@ impl Checker<'_> {
             }
             Instruction::EachNext { block } => {
                 if !matches!(self.block(*block)?.kind, BlockKind::Each { .. }) {
-                    return Err(self.error("it goes on with the next item of another block"));
+                    return Err(
+                        self.error("`EachNext` refers to a block that is not a loop over items")
+                    );
                 }
                 self.leaves(*block, false)
             }
             Instruction::ParallelEnter { block, branches } => self.parallel(*block, branches),
             Instruction::ParallelJoin { block } => {
                 let is_parallel = |kind: &BlockKind| matches!(kind, BlockKind::Parallel { .. });
-                self.begins(*block, is_parallel, "it waits for branches elsewhere")?;
+                self.begins(
+                    *block,
+                    is_parallel,
+                    "`ParallelJoin` is not the first instruction of a parallel block",
+                )?;
                 self.exits(self.block(*block)?)
             }
             Instruction::BranchEnd { block } => {
                 let is_branch = |kind: &BlockKind| *kind == BlockKind::Branch;
-                self.ends(*block, is_branch, "it ends a branch that is not its own")
+                self.ends(
+                    *block,
+                    is_branch,
+                    "`BranchEnd` is not the last instruction of its branch",
+                )
             }
             Instruction::ItemsEnter { block, items } => {
                 self.operand(*items)?;
@@ -39,14 +49,18 @@ impl Checker<'_> {
             Instruction::ItemEnd { block, result } => {
                 result.map_or(Ok(()), |result| self.operand(result))?;
                 if !matches!(self.block(*block)?.kind, BlockKind::Item { .. }) {
-                    return Err(self.error("it ends an item of another block"));
+                    return Err(self.error("`ItemEnd` refers to a block that is not an item"));
                 }
                 self.is_left(*block)
             }
             Instruction::AttemptEnter { block } => self.attempt(*block),
             Instruction::AttemptBegin { block } => {
                 let is_attempt = |kind: &BlockKind| matches!(kind, BlockKind::Attempt { .. });
-                self.begins(*block, is_attempt, "it begins an attempt elsewhere")
+                self.begins(
+                    *block,
+                    is_attempt,
+                    "`AttemptBegin` is not the first instruction of an attempt",
+                )
             }
             Instruction::SagaEnter { block } => {
                 self.enters(*block, |kind| matches!(kind, BlockKind::Saga { .. }))
@@ -54,26 +68,30 @@ impl Checker<'_> {
             Instruction::UndoRecord { undo } => self.undo(*undo),
             Instruction::UndoEnd { undo } => {
                 let is_undo = |kind: &BlockKind| matches!(kind, BlockKind::Undo { .. });
-                self.ends(*undo, is_undo, "it ends an undo that is not its own")
+                self.ends(
+                    *undo,
+                    is_undo,
+                    "`UndoEnd` is not the last instruction of its undo",
+                )
             }
             Instruction::CallProgress { block } => self.progress(*block),
             _ => self.before(),
         }
     }
 
-    /// Instructions that say something of the next one.
+    /// Checks a declaration, or an instruction that modifies the next one.
     fn before(&self) -> Result<(), ControlError> {
         let next = self.code.instructions.get(self.at as usize + 1);
         match self.instruction() {
             Instruction::AwaitKeeps => match next {
                 Some(Instruction::BlockEnterAwait { .. }) => Ok(()),
-                _ => Err(self.error("it keeps messages for no wait")),
+                _ => Err(self.error("`AwaitKeeps` does not precede a wait")),
             },
             Instruction::StateVersion { migrate, .. } => {
                 migrate.map_or(Ok(()), |migrate| self.operand(migrate))?;
                 match next {
                     Some(Instruction::BlockEnterState { .. }) => Ok(()),
-                    _ => Err(self.error("it says the version of no state")),
+                    _ => Err(self.error("`StateVersion` does not precede a state")),
                 }
             }
             Instruction::RetryUnless { predicate } => {
@@ -84,12 +102,12 @@ impl Checker<'_> {
                         | Instruction::ActorCall { .. }
                         | Instruction::CallProgress { .. },
                     ) => Ok(()),
-                    _ => Err(self.error("it judges errors of nothing that is tried again")),
+                    _ => Err(self.error("`RetryUnless` does not precede an attempt or a call")),
                 }
             }
             Instruction::RestartUnless { predicate } if self.at == 0 => self.operand(*predicate),
             Instruction::RestartUnless { .. } => {
-                Err(self.error("it judges errors of a worker, and does not stand at its beginning"))
+                Err(self.error("`RestartUnless` is not the first instruction"))
             }
             Instruction::Query { name, function } => {
                 self.operand(*name)?;
@@ -105,17 +123,17 @@ impl Checker<'_> {
         }
     }
 
-    /// No command stands before the instruction.
+    /// Checks that only declarations precede the instruction.
     fn at_beginning(&self) -> Result<(), ControlError> {
         let before = self.at.checked_sub(1);
         let before = before.map(|before| &self.code.instructions[before as usize]);
         match before.is_none_or(Instruction::is_declaration) {
             true => Ok(()),
-            false => Err(self.error("it looks at a worker, and does not stand at its beginning")),
+            false => Err(self.error("a declaration follows a command")),
         }
     }
 
-    /// The instruction is the first of a block of a kind.
+    /// Checks that the instruction is the first of a block of the given kind.
     fn begins(
         &self,
         block: BlockIndex,
@@ -130,7 +148,7 @@ impl Checker<'_> {
         }
     }
 
-    /// The instruction is the last of a block of a kind, and in no other block.
+    /// Checks that the instruction is the last of a block of the given kind, and not in a nested block.
     fn ends(
         &self,
         block: BlockIndex,
@@ -146,7 +164,7 @@ impl Checker<'_> {
         }
     }
 
-    /// The call stands behind it, and the block leads back to it without a wait.
+    /// Checks that a call follows, and that the progress handler returns to it without waiting.
     fn progress(&self, block: BlockIndex) -> Result<(), ControlError> {
         self.enters_elsewhere(block, |kind| matches!(kind, BlockKind::Message { .. }))?;
         let instructions = &self.code.instructions;
@@ -154,16 +172,16 @@ impl Checker<'_> {
         let definition = self.block(block)?;
         let leads_back = definition.exit == self.at;
         if !leads_back || !matches!(call, Some(Instruction::ActorCall { .. })) {
-            return Err(self.error("a progress stands at no call"));
+            return Err(self.error("a progress handler does not belong to a call"));
         }
         let inside = &instructions[definition.start as usize..definition.end as usize];
         if inside.iter().any(|instruction| self.waits(instruction)) {
-            return Err(self.error("a progress waits"));
+            return Err(self.error("a progress handler contains a wait"));
         }
         Ok(())
     }
 
-    /// Whether a branch may stand at an instruction between two turns.
+    /// Returns whether a branch can wait at an instruction between turns.
     fn waits(&self, instruction: &Instruction) -> bool {
         match instruction {
             Instruction::BlockEnterAwait { .. }
@@ -180,7 +198,7 @@ impl Checker<'_> {
         }
     }
 
-    /// The undo belongs to the closest saga, has its own end, and the instruction goes on behind it.
+    /// Checks that an undo belongs to the innermost saga, ends with `UndoEnd`, and exits into its parent.
     fn undo(&self, undo: BlockIndex) -> Result<(), ControlError> {
         self.enters(undo, |kind| matches!(kind, BlockKind::Undo { .. }))?;
         let definition = self.block(undo)?;
@@ -195,12 +213,12 @@ impl Checker<'_> {
         if !matches!(saga, Some(BlockKind::Saga { .. }))
             || last != Some(&Instruction::UndoEnd { undo })
         {
-            return Err(self.error("an undo does not stand in a saga, or does not end"));
+            return Err(self.error("an undo is outside a saga or lacks `UndoEnd`"));
         }
         Ok(())
     }
 
-    /// The attempt begins behind its instruction; what it leads to stands beside it.
+    /// Checks that an attempt starts at the next instruction, and that its `otherwise` is a sibling block.
     fn attempt(&self, block: BlockIndex) -> Result<(), ControlError> {
         self.enters(block, |kind| matches!(kind, BlockKind::Attempt { .. }))?;
         let BlockKind::Attempt { otherwise, .. } = &self.block(block)?.kind else {
@@ -208,14 +226,14 @@ impl Checker<'_> {
         };
         let begins = self.code.instructions.get(self.at as usize + 1);
         if begins != Some(&Instruction::AttemptBegin { block }) {
-            return Err(self.error("an attempt does not begin with its first try"));
+            return Err(self.error("an attempt does not start with `AttemptBegin`"));
         }
         otherwise.map_or(Ok(()), |otherwise| {
             self.enters_elsewhere(otherwise, |kind| matches!(kind, BlockKind::Failure { .. }))
         })
     }
 
-    /// Items begin behind their join; what their results lead to stands beside them.
+    /// Checks that a concurrent loop starts with its join, and that its continuation is a sibling block.
     fn items(&self, block: BlockIndex) -> Result<(), ControlError> {
         self.enters(block, |kind| matches!(kind, BlockKind::Items { .. }))?;
         let BlockKind::Items {
@@ -228,17 +246,23 @@ impl Checker<'_> {
         let joins =
             matches!(begins, Some(Instruction::ItemsJoin { block: own, .. }) if *own == block);
         if !joins || *at_most == 0 {
-            return Err(self.error("items do not begin with their join, or none may run"));
+            return Err(self.error(
+                "a concurrent loop does not start with its join, or has a concurrency of 0",
+            ));
         }
         results.map_or(Ok(()), |results| {
             self.enters_elsewhere(results, |kind| matches!(kind, BlockKind::Message { .. }))
         })
     }
 
-    /// The only block inside is that of an item, which leads back here.
+    /// Checks that the only inner block is the item, and that it exits to this instruction.
     fn join_items(&self, block: BlockIndex, item: BlockIndex) -> Result<(), ControlError> {
         let is_items = |kind: &BlockKind| matches!(kind, BlockKind::Items { .. });
-        self.begins(block, is_items, "it waits for items elsewhere")?;
+        self.begins(
+            block,
+            is_items,
+            "`ItemsJoin` is not the first instruction of a concurrent loop",
+        )?;
         self.exits(self.block(block)?)?;
         let blocks = self.code.blocks.iter().enumerate();
         let inner = blocks.filter(|(_, inner)| inner.parent == Some(block));
@@ -246,24 +270,24 @@ impl Checker<'_> {
         let definition = self.block(item)?;
         let leads_back = definition.start == self.at + 1 && definition.exit == self.at;
         if inner.next() != Some(item) || inner.next().is_some() || !leads_back {
-            return Err(self.error("it begins other items than there are"));
+            return Err(self.error("the item block does not match its loop"));
         }
         Ok(())
     }
 
-    /// All inner blocks of a parallel are its branches, and there are some.
+    /// Checks that a parallel block has branches, and that they are exactly its inner blocks.
     fn parallel(&self, block: BlockIndex, branches: &[BlockIndex]) -> Result<(), ControlError> {
         self.enters(block, |kind| matches!(kind, BlockKind::Parallel { .. }))?;
         let begins = self.code.instructions.get(self.at as usize + 1);
         if begins != Some(&Instruction::ParallelJoin { block }) {
-            return Err(self.error("a parallel does not begin with its join"));
+            return Err(self.error("a parallel block does not start with its join"));
         }
         let blocks = self.code.blocks.iter().enumerate();
         let inner = blocks
             .filter(|(_, inner)| inner.parent == Some(block))
             .map(|(index, _)| BlockIndex(index as u32));
         if branches.is_empty() || !inner.eq(branches.iter().copied()) {
-            return Err(self.error("it opens other branches than there are"));
+            return Err(self.error("the listed branches differ from the inner blocks"));
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Control code that no lowering makes: the verifier refuses it, whoever made it.
+//! Tests that the verifier rejects malformed control code.
 
 use crate::commands::code::ControlCode;
 use crate::commands::instruction::{
@@ -131,5 +131,5 @@ fn blocks_must_be_left_into_their_parents() {
 fn code_must_end() {
     assert!(refused(|code| code.instructions.clear()).contains("no instructions"));
     assert!(refused(|code| code.instructions[3] = Instruction::Noop).contains("end of the run"));
-    assert!(refused(|code| code.spans.clear()).contains("places"));
+    assert!(refused(|code| code.spans.clear()).contains("spans"));
 }

@@ -1,7 +1,6 @@
-//! Whole numbers of JSON that are no number of the language: ids of 64 bits, for one.
+//! Rejects JSON integers that a double cannot represent, such as 64-bit ids.
 //!
-//! Before: `read`, which rounds them as `JSON.parse` does. After: who sends or types them now and can mend them.
-//! Guarantees: what JavaScript, or a language that writes all digits, makes of a double is never refused.
+//! An integer that JavaScript, or a language that prints all digits, has printed from a double is always accepted.
 
 use super::JsonError;
 use super::read::{MakeData, Reader};
@@ -9,11 +8,11 @@ use crate::data::Data;
 use crate::limits::Limits;
 use crate::text::number::number_to_text;
 
-/// Reads JSON with addresses; a whole number that would be rounded is refused.
+/// Parses JSON with addresses.
 ///
 /// # Errors
 ///
-/// As for [`super::parse_json`], and the number.
+/// Fails like [`super::parse_json`], and if an integer would be rounded.
 pub(super) fn parse_exact_json(text: &str, limits: &Limits) -> Result<Data, JsonError> {
     let mut reader = Reader::new(text, limits, MakeData { addresses: true });
     let data = reader.only_value()?;
@@ -21,7 +20,7 @@ pub(super) fn parse_exact_json(text: &str, limits: &Limits) -> Result<Data, Json
     Ok(data)
 }
 
-/// The same for the value that a text begins with; says where it ends.
+/// Like `parse_exact_json`, for the first value of the input. Also returns the offset of its end.
 pub(crate) fn first_exact_json(text: &str, limits: &Limits) -> Result<(Data, usize), JsonError> {
     let mut reader = Reader::new(text, limits, MakeData { addresses: true });
     let data = reader.value(0)?;
@@ -29,7 +28,7 @@ pub(crate) fn first_exact_json(text: &str, limits: &Limits) -> Result<(Data, usi
     Ok((data, reader.at))
 }
 
-/// Digits of a number that an error shows.
+/// The maximum number of digits in an error message.
 const DIGITS_SHOWN: usize = 40;
 
 fn refuse_rounded(reader: &Reader<'_, MakeData>) -> Result<(), JsonError> {
@@ -39,7 +38,7 @@ fn refuse_rounded(reader: &Reader<'_, MakeData>) -> Result<(), JsonError> {
     let offset = place.start;
     let number = &reader.text[place];
     let nearest = number_to_text(number.parse().unwrap_or(f64::NAN));
-    // As many digits as anybody reads: a body may be one number.
+    // The whole body could be one number.
     let number = match number.get(..DIGITS_SHOWN) {
         Some(first) => format!("{first}…"),
         None => number.to_owned(),
@@ -47,7 +46,7 @@ fn refuse_rounded(reader: &Reader<'_, MakeData>) -> Result<(), JsonError> {
     Err(JsonError {
         offset,
         message: format!(
-            "the number {number} is beyond 2^53 and not exact: it would become {nearest}; send it as a string"
+            "the integer {number} is beyond 2^53 and would be rounded to {nearest}; send it as a string"
         ),
         too_large: false,
     })
@@ -69,7 +68,7 @@ mod tests {
             assert_eq!(error.offset, 7);
             assert!(error.message.contains(number), "{error}");
             assert!(
-                error.message.contains(&format!("become {nearest};")),
+                error.message.contains(&format!("rounded to {nearest};")),
                 "{error}"
             );
             assert!(Data::from_json(&text, &Limits::default()).is_ok());

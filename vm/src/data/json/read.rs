@@ -1,6 +1,6 @@
-//! Reading JSON: into data, or into values of a script at once.
+//! A JSON parser that builds data, or script values directly. Depth and size are bounded during parsing.
 //!
-//! Before: requests, message bodies, `JSON.parse`. Guarantees: depth and size are bounded while reading.
+//! `JSON.parse` exposes its error messages to scripts, so they are part of the semantics.
 
 use std::ops::Range;
 
@@ -10,33 +10,33 @@ use crate::data::{Address, Data, PropertyTable};
 use crate::limits::Limits;
 use crate::text::Text;
 
-/// Whole numbers of so many digits are exact as doubles, and so is each step of reading them.
+/// Integers with up to this many digits are exact as doubles.
 const EXACT_DIGITS: usize = 15;
 
-/// What is made of JSON while it is read.
+/// Builds the values that the parser produces.
 pub(crate) trait Make {
-    /// Data, or values of a script.
+    /// The type of value built.
     type Value: Clone;
 
-    /// `null`, a boolean, number or text.
+    /// Builds `null`, a boolean, a number or a string.
     fn scalar(&mut self, data: Data) -> Self::Value;
 
-    /// An array of what was made.
+    /// Builds an array.
     ///
     /// # Errors
     ///
-    /// What is wrong with it.
+    /// Returns a message if the array is not allowed.
     fn array(&mut self, items: Vec<Self::Value>) -> Result<Self::Value, String>;
 
-    /// An object of what was made.
+    /// Builds an object.
     ///
     /// # Errors
     ///
-    /// What is wrong with it.
+    /// Returns a message if the object is not allowed.
     fn object(&mut self, properties: PropertyTable<Self::Value>) -> Result<Self::Value, String>;
 }
 
-/// Makes data; `addresses` says whether `{ "$address": … }` becomes an address.
+/// Builds data. If `addresses` is set, `{ "$address": … }` becomes an address.
 pub(super) struct MakeData {
     pub(super) addresses: bool,
 }
@@ -58,7 +58,7 @@ impl Make for MakeData {
             && let Some(address) = properties.get(&Text::from("$address"))
         {
             let Data::Text(text) = address else {
-                return Err("`$address` must be a text".to_owned());
+                return Err("`$address` must be a string".to_owned());
             };
             let address = text.to_string_lossy().parse::<Address>();
             return Ok(Data::from(address.unwrap_or_else(|never| match never {})));
@@ -67,28 +67,28 @@ impl Make for MakeData {
     }
 }
 
-/// Reads JSON; `addresses` says whether `{ "$address": … }` becomes an address.
+/// Parses JSON. If `addresses` is set, `{ "$address": … }` becomes an address.
 ///
 /// # Errors
 ///
-/// A text that is no JSON, or nests too deep or is too large.
+/// Fails if the input is invalid, nested too deeply or too large.
 pub fn parse_json(text: &str, limits: &Limits, addresses: bool) -> Result<Data, JsonError> {
     read_json(text, limits, MakeData { addresses })
 }
 
-/// Reads JSON from a party that cannot be asked to change it: a service, a webhook, a publisher. A whole number that
-/// would be written back with other digits, such as a 64-bit id, becomes a string of its digits.
+/// Parses JSON from a third party that cannot correct it: a service, a webhook or a publisher. An integer that would be
+/// printed with different digits, such as a 64-bit id, becomes a string.
 ///
 /// # Errors
 ///
-/// As for [`parse_json`].
+/// Fails like [`parse_json`].
 pub fn parse_foreign_json(text: &str, limits: &Limits, addresses: bool) -> Result<Data, JsonError> {
     let mut reader = Reader::new(text, limits, MakeData { addresses });
     reader.keeps_digits = true;
     reader.only_value()
 }
 
-/// Reads JSON, and makes something of it.
+/// Parses JSON with a builder.
 pub(crate) fn read_json<M: Make>(
     text: &str,
     limits: &Limits,
@@ -104,9 +104,9 @@ pub(super) struct Reader<'a, M> {
     limits: &'a Limits,
     make: M,
     size: usize,
-    /// The first whole number that was rounded.
+    /// The first integer that was rounded.
     pub(super) rounded: Option<Range<usize>>,
-    /// Whether such numbers become strings.
+    /// Whether such integers become strings.
     keeps_digits: bool,
 }
 
@@ -124,7 +124,7 @@ impl<'a, M: Make> Reader<'a, M> {
         }
     }
 
-    /// Reads the value that the whole text is.
+    /// Parses a value that must span the whole input.
     pub(super) fn only_value(&mut self) -> Result<M::Value, JsonError> {
         let value = self.value(0)?;
         self.skip_space();

@@ -1,7 +1,7 @@
-//! Functions with what they captured, at the end of the build stage.
+//! Freezes closures and their captured variables at the end of the build stage.
 //!
-//! Captured variables and objects become cells of the program's table, so that functions may refer to
-//! themselves and to each other, and share what they capture. Assigning a captured variable is refused.
+//! Captured variables and objects become cells in a table of the program, so functions can be mutually recursive and
+//! share captures. A function that assigns to a captured variable is rejected.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,13 +17,13 @@ use crate::machine::Machine;
 use crate::source::Span;
 use crate::source::diagnostic::Diagnostic;
 
-/// The table of cells while it is made. Only the build stage makes one.
+/// The cell table under construction. It is allocated only if a closure is frozen.
 #[derive(Debug, Default)]
 pub(crate) struct KeptCells<'p>(Option<Box<Table<'p>>>);
 
 #[derive(Debug, Default)]
 struct Table<'p> {
-    /// By kind and index of what is captured: a variable, array, object or closure.
+    /// The index of each cell, by the kind and heap index of the captured variable, array, object or closure.
     places: BTreeMap<(u8, u64), u32>,
     cells: Vec<Data>,
     /// Cells whose value has not been frozen yet.
@@ -43,12 +43,12 @@ impl<'p> KeptCells<'p> {
 }
 
 impl<'p> Machine<'p> {
-    /// The cells that frozen functions refer to, for `Code::cells`.
+    /// Takes the cells that frozen functions refer to, for `Code::cells`.
     pub fn take_cells(&mut self) -> Vec<Data> {
         std::mem::take(self.kept.table()).cells
     }
 
-    /// A closure as a frozen function.
+    /// Converts a closure to a frozen function.
     pub(super) fn freeze_closure(&mut self, id: ClosureId) -> Result<Data, Trap> {
         self.spend(1)?;
         self.charge(64)?;
@@ -83,7 +83,7 @@ impl<'p> Machine<'p> {
         Ok(Capture::Cell(place))
     }
 
-    /// Freezes a captured value; a refusal is about the place that reads it.
+    /// Freezes a captured value. Errors point at `focus`, the expression that reads it.
     fn freeze_at(&mut self, value: &Value<'p>, focus: Option<Span>) -> Result<Data, Trap> {
         let mut freezing = Freezing {
             purpose: Purpose::Capture,
@@ -96,7 +96,7 @@ impl<'p> Machine<'p> {
         frozen
     }
 
-    /// Where a function, or one inside it, first reads what it captured.
+    /// Returns the span at which a function, or one nested in it, first reads a captured variable.
     fn first_read(&self, function: FunctionIndex, capture: u16) -> Option<Span> {
         let mut open = vec![(function, capture)];
         while let Some((index, capture)) = open.pop() {
@@ -121,7 +121,7 @@ impl<'p> Machine<'p> {
         None
     }
 
-    /// Freezes what the cells hold; each may add more.
+    /// Freezes the values of pending cells, which may add further cells.
     pub(super) fn freeze_pending_cells(&mut self) -> Result<(), Trap> {
         while let Some((place, value, focus)) = self.kept.next_pending() {
             let value = match value {
@@ -135,7 +135,7 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    /// The last value of a captured variable. One whose declaration never ran is `undefined`.
+    /// Returns the final value of a captured variable, or `undefined` if its declaration never ran.
     fn cell_value(&self, id: CellId) -> Value<'p> {
         match self.heap.cell(id) {
             Value::Uninitialised => Value::Undefined,
@@ -143,7 +143,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// Refuses a function of the run stage that assigns what it captured, itself or by a function in it.
+    /// Rejects a run-stage function if it, or a function nested in it, assigns to a variable that it captured.
     fn check_assignments(&mut self, function: FunctionIndex) -> Result<(), Trap> {
         if !self.kept.table().checked.insert(function) {
             return Ok(());
@@ -160,8 +160,8 @@ impl<'p> Machine<'p> {
             {
                 let message = "a function that runs later assigns a variable of the build stage";
                 let diagnostic = Diagnostic::error(codes::CAPTURE_ASSIGNED, *span, message)
-                    .with_note("captured variables have the values that they had when the script was deployed")
-                    .with_hint("keep what changes in a state: `withState(() => …, handle => …)`");
+                    .with_note("captured variables keep the values that they had at deployment")
+                    .with_hint("store changing values in state: `withState(() => …, handle => …)`");
                 return Err(Trap::refused(diagnostic));
             }
             for instruction in &function.instructions {

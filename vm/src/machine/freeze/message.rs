@@ -1,8 +1,8 @@
-//! Normalising what is sent, as `JSON.parse(JSON.stringify(message))` would.
+//! Normalises outgoing messages, like `JSON.parse(JSON.stringify(message))`.
 //!
-//! Undefined properties are dropped, NaN and infinities become null, -0 becomes 0, dates become ISO
-//! text, errors `{ name, message }`. Addresses stay. What JSON would lose without a word (maps, sets,
-//! regular expressions, functions) is refused with a hint.
+//! Undefined properties are dropped, NaN and infinities become `null`, -0 becomes 0, dates become ISO strings, and
+//! errors become `{ name, message }`. Addresses are preserved. Maps, sets, regular expressions and functions, which
+//! JSON would silently lose, are rejected.
 
 use crate::data::{Data, PropertyTable};
 use crate::error::Trap;
@@ -10,7 +10,7 @@ use crate::machine::Machine;
 use crate::text::Text;
 
 impl Machine<'_> {
-    /// The normalised form of data; shared where it is normal already.
+    /// Returns the normalised form of a value. Parts that are already normalised are shared.
     pub(super) fn normalise(&mut self, data: &Data) -> Result<Data, Trap> {
         if !data.shape().needs_normalising {
             return Ok(data.clone());
@@ -69,7 +69,7 @@ impl Machine<'_> {
         self.cannot_keep("a regular expression cannot be sent: send `re.source` and `re.flags`, and write `RegExp(source, flags)` where they arrive")
     }
 
-    /// Keys of the top level that begin with `$` are kept for the language.
+    /// Rejects top-level keys that start with `$`, which are reserved.
     pub(super) fn check_reserved_keys(&mut self, data: &Data) -> Result<(), Trap> {
         let Data::Object(object) = data else {
             return Ok(());

@@ -1,8 +1,7 @@
-//! From values of a turn to data that outlives it.
+//! Freezing: converts the mutable values of a turn to immutable [`Data`] for state, messages and captures.
 //!
-//! Before: what a run-stage function returned. After: state, messages, captures.
-//! Guarantees: parts that are frozen already are shared, not copied; cycles, depth and size are
-//! errors; what may not be kept is refused with a hint.
+//! Parts that are already frozen are shared, not copied. Cycles, excessive depth or size, and unsupported types are
+//! errors.
 
 mod captures;
 mod message;
@@ -20,26 +19,26 @@ use crate::limits::Limit;
 use crate::machine::Machine;
 use crate::machine::host::Misuse;
 
-/// What the data is for: it decides what is refused and what is normalised.
+/// The use of a frozen value, which determines the allowed types and whether it is normalised.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
-    /// Kept between turns: every value but functions.
+    /// Stored between turns. Any value except a function is allowed.
     State,
-    /// Sent: normalised as `JSON.parse(JSON.stringify(m))` would.
+    /// Sent as a message, and normalised like `JSON.parse(JSON.stringify(m))`.
     Message,
-    /// Captured, or waits in a worker until it is used: functions too.
+    /// Captured by a function, or stored in a program as a constant. Functions are allowed.
     Capture,
 }
 
-/// One freezing while it runs.
+/// The state of one `freeze` call.
 struct Freezing {
     purpose: Purpose,
-    /// The compounds around the current value, by kind and index: a cycle meets one of them again.
+    /// The kinds and indices of the enclosing arrays and objects, for cycle detection.
     path: SmallVec<[(u8, u64); 8]>,
     bytes: u64,
 }
 
-/// The data of a value that may be kept for any purpose as it is, where that is seen at once.
+/// Fast path for scalars that are valid for every purpose.
 #[inline]
 fn frozen_scalar(value: &Value<'_>) -> Option<Data> {
     match value {
@@ -51,7 +50,7 @@ fn frozen_scalar(value: &Value<'_>) -> Option<Data> {
 }
 
 impl<'p> Machine<'p> {
-    /// Makes data of a value.
+    /// Converts a value to immutable data.
     pub fn freeze(&mut self, value: &Value<'p>, purpose: Purpose) -> Result<Data, Trap> {
         if purpose == Purpose::Message && value.is_undefined() {
             return Err(self.cannot_keep("undefined cannot be sent: send `null`, or an object"));
@@ -95,7 +94,7 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    /// Data of a value inside another, or of the whole.
+    /// Freezes a value recursively.
     fn freeze_part(&mut self, value: &Value<'p>, freezing: &mut Freezing) -> Result<Data, Trap> {
         match value {
             Value::Number(number) if freezing.purpose == Purpose::Message => {
@@ -148,7 +147,7 @@ impl<'p> Machine<'p> {
     fn freeze_array(&mut self, id: ArrayId, freezing: &mut Freezing) -> Result<Data, Trap> {
         let count = self.heap.array(id).len();
         self.enter_compound((1, id.0), count, freezing)?;
-        // Taken out meanwhile; a part that leads back here is found on the path.
+        // The items are moved out temporarily. `path` detects any reference back to this array.
         let items = std::mem::take(self.heap.array_mut(id));
         let mut frozen = Vec::with_capacity(count);
         let mut failed = None;
@@ -177,7 +176,7 @@ impl<'p> Machine<'p> {
         Data::array_with(frozen, named).map_err(|_| self.too_deep())
     }
 
-    /// An item of an array: what a message leaves out elsewhere is `null` here.
+    /// Freezes an array item. In a message, `undefined` becomes `null`.
     fn freeze_item(&mut self, value: &Value<'p>, freezing: &mut Freezing) -> Result<Data, Trap> {
         if freezing.purpose == Purpose::Message && value.is_undefined() {
             return Ok(Data::Null);
@@ -227,9 +226,9 @@ impl<'p> Machine<'p> {
         Data::object(properties).map_err(|_| self.too_deep())
     }
 
-    /// A map or set.
+    /// Freezes a map or set.
     fn freeze_keyed(&mut self, id: ObjectId, freezing: &mut Freezing) -> Result<Data, Trap> {
-        // Taken out meanwhile; a part that leads back here is found on the path.
+        // The entries are moved out temporarily. `path` detects any reference back to this object.
         let mut kind = std::mem::replace(&mut self.heap.object_mut(id).kind, ObjectKind::Plain);
         let frozen = match &mut kind {
             ObjectKind::Map(entries) => {
@@ -271,7 +270,7 @@ impl<'p> Machine<'p> {
         Ok(frozen)
     }
 
-    /// Data of a value inside another: most are scalars.
+    /// Freezes a nested value, with a fast path for scalars.
     #[inline]
     fn freeze_inner(&mut self, value: &Value<'p>, freezing: &mut Freezing) -> Result<Data, Trap> {
         match frozen_scalar(value) {
@@ -280,7 +279,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// What an array holds besides its items.
+    /// Freezes the named properties of a match array.
     fn freeze_named(
         &mut self,
         id: ArrayId,
@@ -298,7 +297,7 @@ impl<'p> Machine<'p> {
         freezing: &mut Freezing,
         without_undefined: bool,
     ) -> Result<PropertyTable<Data>, Trap> {
-        // Taken out meanwhile; a part that leads back here is found on the path.
+        // The properties are moved out temporarily. `path` detects any reference back to this object.
         let properties = std::mem::take(&mut self.heap.object_mut(id).properties);
         let is_left_out = |value: &Value<'p>| without_undefined && value.is_undefined();
         let frozen = if properties.iter().any(|(_, value)| is_left_out(value)) {
@@ -313,7 +312,7 @@ impl<'p> Machine<'p> {
         frozen
     }
 
-    /// A plain object that begins as a large frozen one: only what differs is looked at.
+    /// Freezes an object that extends a large frozen base, visiting only the changed properties.
     fn freeze_changes(
         &mut self,
         id: ObjectId,
@@ -327,7 +326,7 @@ impl<'p> Machine<'p> {
         Ok(Data::Object(object))
     }
 
-    /// Charges a compound and notices cycles and values that nest too deep.
+    /// Charges for an array or object, and checks for cycles and the size and depth limits.
     fn enter_compound(
         &mut self,
         identity: (u8, u64),

@@ -1,4 +1,4 @@
-//! What a command is given, as text that is equal where two programs say the same.
+//! Renders the operands of commands in a canonical form that can be compared across programs.
 
 use std::fmt::Write;
 
@@ -7,10 +7,10 @@ use crate::data::{Capture, Data, FunctionData};
 use crate::program::{Program, WorkerDefinition};
 use crate::source::Span;
 
-/// Captured functions are followed so far: a function may hold itself.
+/// The depth to which captured functions are followed. A function may capture itself.
 const CAPTURES_DEEP: usize = 4;
 
-/// Writes texts of one worker.
+/// Renders the operands of one worker.
 #[derive(Clone, Copy)]
 pub(super) struct Texts<'a> {
     pub(super) program: &'a Program,
@@ -18,7 +18,7 @@ pub(super) struct Texts<'a> {
 }
 
 impl Texts<'_> {
-    /// An operand of the command at an instruction.
+    /// Renders an operand of the instruction at `at`.
     pub(super) fn operand(self, at: u32, operand: OperandIndex) -> String {
         let part = |part: &OperandIndex| self.operand(at, *part);
         let parts = |parts: &[OperandIndex]| parts.iter().map(part).collect::<Vec<_>>().join(", ");
@@ -52,7 +52,7 @@ impl Texts<'_> {
         }
     }
 
-    /// Some fields of an object literal. None if the operand is anything else.
+    /// Renders some fields of an object literal. Returns `None` if the operand is anything else.
     pub(super) fn fields(self, at: u32, operand: OperandIndex, names: &[&str]) -> Option<String> {
         let operand = self.worker.code.operands.get(operand.0 as usize)?;
         let fields = names.iter().map(|name| match operand {
@@ -70,7 +70,7 @@ impl Texts<'_> {
             .map(|fields| format!("{fields:?}"))
     }
 
-    /// A value that an open block keeps, by its kind and how many blocks of that kind stand between.
+    /// Renders a handle as its kind and the number of enclosing blocks of that kind in between.
     fn handle(self, at: u32, handle: Handle) -> String {
         let Some(owner) = self.worker.block_of(handle) else {
             return String::new();
@@ -95,7 +95,7 @@ impl Texts<'_> {
         format!("{}-{between}", wanted.unwrap_or_default())
     }
 
-    /// The name that a script gives the handle of a state: the parameter behind the initialiser.
+    /// Returns the script's name for a state handle: the parameter of the function that follows the initialiser.
     pub(super) fn handle_name(self, initial: OperandIndex) -> Option<String> {
         let operand = self.worker.code.operands.get(initial.0 as usize)?;
         let Operand::Value(Data::Function(function)) = operand else {
@@ -124,7 +124,7 @@ impl Texts<'_> {
         match value {
             Data::Function(function) => self.write_function(function, depth, text),
             Data::Address(address) => text.push_str(&address.to_string()),
-            // What holds functions is written part by part; JSON has no place for them.
+            // JSON cannot represent functions, so values that contain them are rendered piece by piece.
             Data::Array(items) if value.shape().has_function => {
                 for item in items.items() {
                     self.write(item, depth, text);
@@ -132,7 +132,7 @@ impl Texts<'_> {
                 }
             }
             Data::Object(object) if value.shape().has_function => {
-                // Writing to a text cannot fail.
+                // Writing to a `String` cannot fail.
                 for (key, part) in object.properties().iter() {
                     let _ = write!(text, "{key}:");
                     self.write(part, depth, text);
@@ -166,7 +166,7 @@ impl Texts<'_> {
     }
 }
 
-/// The text of a function without comments, and without blanks outside strings.
+/// Returns source text without comments and without insignificant whitespace.
 fn spare(program: &Program, span: Span) -> String {
     let mut text = program.sources().slice(span).chars().peekable();
     let mut spare = String::new();
@@ -194,7 +194,7 @@ fn spare(program: &Program, span: Span) -> String {
                 }
             }
             blank if blank.is_whitespace() => {
-                // Words stay apart.
+                // Keep adjacent words separate.
                 let apart = |c: Option<&char>| c.is_some_and(|c| c.is_alphanumeric() || *c == '_');
                 let last = spare.chars().next_back();
                 if apart(last.as_ref()) && apart(text.peek()) {

@@ -63,7 +63,7 @@ impl<'a> Matching<'a> {
         }
     }
 
-    /// Whether the author has said that two steps are the same.
+    /// Returns whether the user has identified two steps, by `--place`, name or `key`.
     fn is_named_alike(&self, old: &Step<'a>, new: &Step<'a>) -> bool {
         let is_placed = old
             .index
@@ -93,7 +93,7 @@ impl<'a> Matching<'a> {
         Ok(())
     }
 
-    /// The new commands that an old one may have become. Both are of the run's own worker.
+    /// Returns the new commands that an old one may have become. Both belong to the run's own worker.
     pub(super) fn successors(&self, old: usize) -> Vec<usize> {
         let is_old = |step: &Step<'_>| step.index == Some(old);
         if let Some((_, new)) = self.kept.iter().find(|(old, _)| is_old(old)) {
@@ -107,14 +107,14 @@ impl<'a> Matching<'a> {
         edits.filter_map(|new| new.index).collect()
     }
 
-    /// The added steps in the zone of a removed one that may be edits of it.
+    /// Returns the added steps in the zone of a removed one that may be edits of it.
     fn edits_of<'s>(&'s self, old: &'s Step<'a>) -> impl Iterator<Item = &'s Step<'a>> {
         self.added
             .iter()
             .filter(move |new| new.zone == old.zone && self.may_be_edit(old, new))
     }
 
-    /// The removed steps in the zone of an added one of which it may be an edit.
+    /// Returns the removed steps in the zone of an added one of which it may be an edit.
     fn originals_of<'s>(&'s self, new: &'s Step<'a>) -> impl Iterator<Item = &'s Step<'a>> {
         self.removed
             .iter()
@@ -139,7 +139,8 @@ impl<'a> Matching<'a> {
         was == is || is_renamed && !shared(old, new).is_empty()
     }
 
-    /// Whether `new` is not an edit of `old`, because the words that they share are accounted for within a zone.
+    /// Returns whether `new` cannot be an edit of `old`, because an edit within one zone explains the words that they
+    /// share.
     fn is_ruled_out(&self, old: &Step<'a>, new: &Step<'a>) -> bool {
         let crossing = shared(old.command, new.command);
         let edits: Vec<_> = self
@@ -158,7 +159,7 @@ impl<'a> Matching<'a> {
         {
             return true;
         }
-        // If the words do not tell, neither zone may have gained or lost such a step.
+        // If the words are inconclusive, neither zone may have gained or lost such a step.
         let is_balanced = |zone: Zone<'_>| {
             let removed = self
                 .removed
@@ -198,7 +199,8 @@ fn is_equal(old: &Command, new: &Command) -> bool {
     !have_other_names && (kind(old), &old.own, &old.target) == (kind(new), &new.own, &new.target)
 }
 
-/// Steps of one family can be edited into each other. A wait has no effect, so an edited one is another wait.
+/// Returns the group of kinds that can be edited into each other. Waits have no effect, so an edited wait counts as a
+/// different one.
 const fn family(kind: Kind) -> Option<Kind> {
     match kind {
         Kind::Send | Kind::Call => Some(Kind::Send),
@@ -208,7 +210,7 @@ const fn family(kind: Kind) -> Option<Kind> {
     }
 }
 
-/// The names and literals that occur in the arguments of both commands.
+/// Returns the names and literals that occur in the arguments of both commands.
 fn shared<'a>(old: &'a Command, new: &'a Command) -> BTreeSet<&'a str> {
     let words = |command: &'a Command| -> BTreeSet<&'a str> {
         let words = command

@@ -1,6 +1,6 @@
-//! Shows that a request which an `attempt` repeats keeps its idempotency key.
+//! Checks that a request that an `attempt` repeats keeps its idempotency key.
 //!
-//! A key is derived from the request, its place, the items of the loops around it, and the last message that the run
+//! A key is derived from the request, its step id, the items of the enclosing loops, and the last message that the run
 //! received before it. None of these may change for a request that may have been sent.
 
 use std::ops::Range;
@@ -88,8 +88,8 @@ pub(super) fn check(
     Ok(guards)
 }
 
-/// Whether a request that may have been sent would get another key if a later migration put an `attempt` around it. That
-/// migration sees only the new program.
+/// Returns whether a request that may have been sent would get another key if a later migration wrapped it in an
+/// `attempt`. That migration sees only the new program.
 pub(super) fn loses_keys(comparison: &Comparison<'_>, matching: &Matching<'_>) -> bool {
     let Comparison { old, new, .. } = comparison;
     let is_kept = |was: usize, is: usize| {
@@ -114,7 +114,7 @@ pub(super) fn loses_keys(comparison: &Comparison<'_>, matching: &Matching<'_>) -
     })
 }
 
-/// Whether the run has received a message since a request, at a wait that the new program does not have.
+/// Returns whether the run has received a message since a request, at a wait that the new program does not have.
 fn has_lost_message(
     Comparison { old, new, .. }: &Comparison<'_>,
     (was, is): (usize, usize),
@@ -129,7 +129,7 @@ fn is_retried(view: &View<'_>, block: BlockIndex) -> bool {
     )
 }
 
-/// Whether an edited request is undone before every retry, so that it is meant to get a new key.
+/// Returns whether an edited request is undone before every retry, so that a new key is intended.
 fn is_renewed(
     Comparison { old, new, .. }: &Comparison<'_>,
     (was, is): (usize, usize),
@@ -165,7 +165,7 @@ fn keeps_key(comparison: &Comparison<'_>, (was, is): (usize, usize), retry: Retr
         && (after.is_constant || has_same_inputs(comparison, (was, is), retry))
 }
 
-/// Whether a request has kept its text, its place and the loops around it.
+/// Returns whether a request has kept its content, its step id and its enclosing loops.
 fn is_same_request(comparison: &Comparison<'_>, (was, is): (usize, usize)) -> bool {
     let Comparison {
         old, new, pairs, ..
@@ -181,14 +181,14 @@ fn is_same_request(comparison: &Comparison<'_>, (was, is): (usize, usize)) -> bo
         && old_loops.eq(new_loops)
 }
 
-/// The commands that give states their values.
+/// Returns the arguments of the commands that initialise or update states.
 fn changes<'a>(view: &View<'a>, range: Range<usize>) -> Vec<&'a str> {
     let commands = view.commands[range].iter();
     let changes = commands.filter(|command| matches!(command.kind, Kind::State | Kind::Update));
     changes.map(|command| command.own.as_str()).collect()
 }
 
-/// Whether the states that a request may read get the same values in a retry.
+/// Returns whether the states that a request may read get the same values in a retry.
 fn has_same_inputs(comparison: &Comparison<'_>, (was, is): (usize, usize), retry: Retry) -> bool {
     let Comparison { old, new, .. } = comparison;
     let now = changes(new, new.inside(retry.block).start..is);
@@ -199,8 +199,8 @@ fn has_same_inputs(comparison: &Comparison<'_>, (was, is): (usize, usize), retry
     has_same_changes && !comparison.converts_state
 }
 
-/// Whether an attempt that is retried only from now on can derive the key of a request that the run has passed. The run
-/// knows only its last message, and has not noted which sagas it has undone.
+/// Returns whether an attempt that has gained `retry` can derive the key of a request that the run has passed. The run
+/// stores only its last message, and not which sagas it has undone.
 fn can_find_key(new: &View<'_>, is: usize, attempt: BlockIndex) -> bool {
     let inside = new.inside(attempt);
     if count(new, inside.start..is, &[Kind::Await]) > 0 && is < new.position {
@@ -237,7 +237,7 @@ fn count(view: &View<'_>, range: Range<usize>, kinds: &[Kind]) -> usize {
         .count()
 }
 
-/// The `forEach` commands around a command.
+/// Returns the `forEach` commands that enclose a command.
 fn loops(view: &View<'_>, index: usize) -> Vec<usize> {
     let is_around = |other: &usize| {
         let command = &view.commands[*other];

@@ -1,4 +1,4 @@
-//! Shows that the run has recorded the undo of every step that it has performed in an open saga.
+//! Checks that the run has recorded the undo of every step that it has performed in an open saga.
 
 use super::moves::Matching;
 use super::view::Comparison;

@@ -13,9 +13,9 @@ pub(in crate::migration) struct Comparison<'a> {
     pub(in crate::migration) new: View<'a>,
     /// For each old command, the new one that inherits its idempotency keys and its recorded undos.
     pub(in crate::migration) pairs: &'a [Option<usize>],
-    /// The old and new commands that the author has paired.
+    /// The old and new commands that the user has paired.
     pub(in crate::migration) placed: &'a [(usize, usize)],
-    /// Whether the move converts a state.
+    /// Whether the migration converts a state.
     pub(in crate::migration) converts_state: bool,
 }
 
@@ -35,16 +35,17 @@ pub(in crate::migration) struct View<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Zone<'a> {
     Own {
-        /// Before the position in the text, at it, or after it.
+        /// Whether it comes before, at or after the run's position in source order.
         side: Ordering,
-        /// The innermost open loop or `parallel` around it, and which branch. The text does not order events across these.
+        /// The innermost open loop or `parallel` that encloses it, and the branch. Within these, source order is not
+        /// execution order.
         region: Option<(BlockIndex, usize)>,
         is_undo: bool,
     },
     Worker(&'a str),
 }
 
-/// A command that has an effect or takes a message.
+/// A command that has an effect or receives a message.
 #[derive(Clone, Copy)]
 pub(super) struct Step<'a> {
     pub(super) command: &'a Command,
@@ -94,7 +95,7 @@ impl<'a> View<'a> {
         }
     }
 
-    /// The open loops and parallels around a command, innermost first.
+    /// Returns the open loops and `parallel` blocks that enclose a command, innermost first.
     fn open_regions(&self, index: usize) -> impl Iterator<Item = (BlockIndex, Option<BlockIndex>)> {
         self.open.iter().rev().copied().filter(move |(block, _)| {
             let kind = &self.block(*block).kind;
@@ -104,8 +105,8 @@ impl<'a> View<'a> {
         })
     }
 
-    /// Whether a command may have run since an open block was entered: earlier in the text, in an earlier round, or in
-    /// another branch.
+    /// Returns whether a command may have run since an open block was entered: earlier in the source, in an earlier
+    /// iteration, or in another branch.
     pub(super) fn may_have_run(&self, index: usize, since: BlockIndex) -> bool {
         let mut regions = self.open_regions(index);
         let is_inside = |region: BlockIndex| self.block(region).start > self.block(since).start;
@@ -116,7 +117,7 @@ impl<'a> View<'a> {
         &self.worker.code.blocks[block.0 as usize]
     }
 
-    /// The blocks around a command, outermost first.
+    /// Returns the blocks that enclose a command, outermost first.
     pub(super) fn around(&self, index: usize) -> Vec<BlockIndex> {
         self.worker
             .code
@@ -131,7 +132,7 @@ impl<'a> View<'a> {
         self.open.iter().any(|(open, _)| *open == block)
     }
 
-    /// The commands inside a block.
+    /// Returns the range of the commands in a block.
     pub(super) fn inside(&self, block: BlockIndex) -> Range<usize> {
         self.between(self.block(block).start..self.block(block).end)
     }
@@ -141,7 +142,7 @@ impl<'a> View<'a> {
         index(instructions.start)..index(instructions.end)
     }
 
-    /// Each `compensate`: its command, its saga, and the commands of its step.
+    /// Returns the command, the saga and the step's commands of each `compensate`.
     pub(super) fn compensations(&self) -> impl Iterator<Item = (usize, BlockIndex, Range<usize>)> {
         let undos = self
             .commands

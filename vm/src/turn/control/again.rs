@@ -1,7 +1,8 @@
-//! Calls that are made again: when the time of an attempt is over, or after an error.
+//! Retries calls after a timeout or an error.
 //!
-//! After errors of a service that pass the host asks it again by itself, as the terms of the call say. Where the script
-//! has `unless`, each error comes back to the worker, which decides, rests and asks anew. All attempts are one step.
+//! The host normally retries a service's transient errors itself, following the call's [`RequestOptions`]. If the call
+//! has `unless`, every error returns to the run instead, which decides whether to back off and retry. All attempts
+//! share one idempotency key.
 
 use std::mem;
 
@@ -14,7 +15,7 @@ use crate::data::{Data, ErrorData};
 use crate::error::ScriptError;
 use crate::worker::{PendingCall, Question, Terms, Wait};
 
-/// The rest after which a host never asks again: the error is for the worker.
+/// A backoff that disables the host's retries, so that every error reaches the run.
 const NEVER: Backoff = Backoff {
     first_ms: u64::MAX,
     factor: 1,
@@ -24,7 +25,7 @@ const NEVER: Backoff = Backoff {
 const TOO_LATE: &str = "no reply came in time";
 
 impl Run<'_> {
-    /// The terms of the call at which the current branch stands, where the script decides after each error.
+    /// Disables the host's retries if the current call has `unless`.
     pub(super) fn terms_of_worker(&self, terms: Option<Terms>) -> Option<Terms> {
         let decides = self.definition.code.retry_unless(self.branch().instruction);
         terms.map(|terms| match decides {
@@ -36,7 +37,7 @@ impl Run<'_> {
         })
     }
 
-    /// Whether a call is made again that was refused: then it rests first.
+    /// Starts the backoff if a failed call is to be retried. Returns whether it is.
     pub(super) fn rests_after(&mut self, refusal: &ErrorData) -> Result<bool, ScriptError> {
         let code = &self.definition.code;
         let at = self.branch().instruction;
@@ -54,7 +55,7 @@ impl Run<'_> {
         let unless = code.retry_unless(at);
         let mut call = call.clone();
         let error = Data::object(refusal.properties().clone()).unwrap_or_default();
-        // The host has asked a service again; a worker is asked again from here.
+        // Without `unless`, the host has already retried a service. A call to a worker is retried here.
         let is_for_worker = unless.is_some() || is_no_reply(&error);
         if !is_for_worker || !call.rests && !self.is_tried_again(&call, *retry, unless, &error)? {
             return Ok(false);
@@ -79,7 +80,7 @@ impl Run<'_> {
         Ok(true)
     }
 
-    /// Whether an error leaves a call another try.
+    /// Returns whether a call has attempts left and `unless` allows a retry.
     fn is_tried_again(
         &mut self,
         call: &PendingCall,
@@ -94,7 +95,7 @@ impl Run<'_> {
         Ok(call.attempts < retry.attempts && !is_final)
     }
 
-    /// A call's time is over: it rests and asks again, asks again after its rest, or gives up.
+    /// Handles the timer of a call: starts a backoff, resends after a backoff, or times out.
     pub(super) fn call_timed_out(
         &mut self,
         mut call: PendingCall,
@@ -125,7 +126,7 @@ impl Run<'_> {
         Ok(None)
     }
 
-    /// Whether the script does not try a call again whose time is over.
+    /// Returns whether `unless` forbids a retry after a timeout.
     fn gives_up_in_time(&mut self) -> Result<bool, ScriptError> {
         let at = self.branch().instruction;
         match self.definition.code.retry_unless(at) {
@@ -135,12 +136,12 @@ impl Run<'_> {
     }
 }
 
-/// Whether an error says that a worker gives no reply.
+/// Returns whether an error reports that the called worker will not reply.
 fn is_no_reply(error: &Data) -> bool {
     error.property("code") == Some(&Data::text(codes::NO_REPLY))
 }
 
-/// When a service wants to be asked again at the earliest, in milliseconds.
+/// Returns the minimum retry delay that a service has requested, in milliseconds.
 fn retry_after_ms(error: &Data) -> u64 {
     match error.property("retryAfter") {
         Some(Data::Number(rest_ms)) => *rest_ms as u64,

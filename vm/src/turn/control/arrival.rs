@@ -1,7 +1,6 @@
-//! A worker that has just come from another program: its new blocks begin, and its waits are those of this one.
+//! Completes a migration: initialises new blocks, converts states, and adapts waits to the new program.
 //!
-//! Before it: `migration`, which has put every branch in its place. After it: the next turn.
-//! Guarantees: timers and open calls go on; a wait that has a time now counts it from here.
+//! Running timers and pending calls continue. A timeout that the new program adds to a wait starts now.
 
 use super::Run;
 use crate::codes;
@@ -15,26 +14,27 @@ use crate::turn::Effect;
 use crate::turn::functions::compute;
 use crate::worker::{Intent, Question, Slot, Wait};
 
-/// An open block whose value is still to be made.
+/// An open block whose value still has to be computed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Unsettled {
-    /// Which branch.
+    /// The index of its branch.
     pub(crate) branch: usize,
-    /// The place of its value on the branch's stack.
+    /// The position of its value on the branch's stack.
     pub(crate) at: usize,
     pub(crate) block: BlockIndex,
-    /// The version of the value that it has; none where nobody entered it, because it is new around the place.
+    /// The version of its current value, or `None` if the block is new.
     pub(crate) version: Option<u32>,
 }
 
 impl Run<'_> {
-    /// Makes the values of new blocks and of other versions, outermost first, and sets right what the branches wait for.
+    /// Computes the values of new and converted blocks, outermost first, and updates the waits of all branches.
     pub(crate) fn arrive(&mut self, blocks: &[Unsettled]) -> Result<(), ScriptError> {
         let mut branches = self.next.branches.iter();
         if branches
             .any(|branch| matches!(branch.wait, Wait::Undone(_)) || !branch.cancelled.is_empty())
         {
-            let what = "it undoes what branches did that were given up, and does so in its program";
+            let what = "cannot migrate a run while its abandoned branches or cancelled children are running their \
+                        undos";
             return Err(ScriptError::new(codes::CORRUPT_WORKER, what));
         }
         self.tell_addresses()?;
@@ -53,7 +53,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Makes a value of the version that this program works with.
+    /// Converts a state to this program's version with its `migrate` function.
     fn convert(&mut self, state: &Unsettled, version: u32) -> Result<(), ScriptError> {
         let (_, Some(migrate)) = self.definition.code.state_version(state.block) else {
             return Ok(());
@@ -68,13 +68,13 @@ impl Run<'_> {
                 "the `migrate` of a state is no function",
             ));
         };
-        // Without time and chance, so that a dry run gives the same.
+        // No time or randomness is available, so a dry run gives the same result.
         let limits = self.functions.limits();
         let arguments = [old, Data::Number(f64::from(version))];
         let value = compute(self.program, function, &arguments, Purpose::State, limits)?;
-        // A function without `return` would lose the state.
+        // A function that lacks `return` would erase the state.
         if value == Data::Undefined && arguments[0] != Data::Undefined {
-            let what = "`migrate` returned nothing: it has to return the new state";
+            let what = "`migrate` returned `undefined`; it must return the new state";
             return Err(ScriptError::new(codes::NOT_A_MESSAGE, what));
         }
         self.set_state(state, value);
@@ -107,7 +107,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// An attempt around the place may be tried again from now on.
+    /// Starts tracking the enclosing attempts that can be retried in this program.
     fn stands_in_attempts(&mut self) {
         if self.input.is_none() {
             return;
@@ -123,7 +123,7 @@ impl Run<'_> {
         matches!(target, Some(Operand::Gate))
     }
 
-    /// The gate at which the run waits hears of the limit that its worker has now.
+    /// Sends the worker's new `limit` to the limiter at which the run waits.
     fn tell_gate(
         &mut self,
         target: OperandIndex,
@@ -142,7 +142,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// What the current branch waits for, as this program has it.
+    /// Adapts the wait of the current branch to this program.
     fn arrive_at_wait(&mut self) -> Result<(), ScriptError> {
         let definition = self.definition;
         let at = self.branch().instruction as usize;
@@ -188,7 +188,7 @@ impl Run<'_> {
                     otherwise,
                 }))
             }
-            // What is read may be another source now: it subscribes again.
+            // The source may have changed, so subscribe again.
             Some(Instruction::BlockEnterValue {
                 source, timeout, ..
             }) => {
@@ -206,7 +206,7 @@ impl Run<'_> {
         }
     }
 
-    /// A wait without a time gets one, or the reverse; a timer that runs goes on.
+    /// Sets or cancels the timer if the wait has gained or lost a timeout. An existing timer keeps its deadline.
     fn keep_time(&mut self, timeout: Option<Timeout>) -> Result<(), ScriptError> {
         let set = self.branch().wait.timer();
         let timer = match (timeout, set) {

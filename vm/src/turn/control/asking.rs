@@ -1,8 +1,7 @@
-//! Messages that may be for services: their keys and terms, refusals, calls that are withdrawn.
+//! Requests to services: idempotency keys, request options, errors and withdrawal.
 //!
-//! Before it: `send`, `call`, and what repeats or undoes them. After it: the message's intent, by which a service knows
-//! a step again. Guarantees: `retry`, `attempt` and a restart repeat a step with its key; what a saga has undone gets
-//! another key when it is done again. Leaves to others: what is kept for that (`asked`), services that remember keys.
+//! `retry`, `attempt` and a restart repeat a step under the same key. A step that a saga has undone gets a new key when
+//! it runs again.
 
 use super::{End, Run};
 use crate::codes;
@@ -13,18 +12,18 @@ use crate::turn::Effect;
 use crate::worker::{CallId, Intent, Slot, StepKey, Target, Terms};
 use crate::worker::{OpenCall, number_of, own_key};
 
-/// Rests that are counted for the time that a call waits in all.
+/// The maximum number of backoffs that count towards the deadline of a call.
 const RESTS_MAX: u32 = 1_000;
 
-/// Steps that a branch keeps from one round of a loop to the next where nothing repeats them: a loop by the clock
-/// takes no message, and its worker must not grow with its age.
+/// The maximum number of steps that a branch remembers across loop iterations outside any attempt. A loop driven by
+/// timers receives no messages, and its state must not grow without bound.
 const STEPS_OF_ROUNDS: usize = 16;
 
-/// The fields that make a request of `Http` what it is: its headers may hold a time, its `tag` anything.
+/// The fields that identify an `Http` request. Headers and `tag` are excluded because they may contain a timestamp.
 pub(crate) const HTTP_FIELDS: [&str; 4] = ["method", "url", "body", "base64"];
 
 impl Run<'_> {
-    /// The key that the script gives the step of a message.
+    /// Returns the idempotency key from a message's `key` option.
     pub(super) fn own_key(
         &mut self,
         message: OperandIndex,
@@ -38,8 +37,8 @@ impl Run<'_> {
         Ok(Some(own_key(&self.identity.address, &key)))
     }
 
-    /// The key of a message, where it may be for a service: to a bare name that is no worker of the program. None
-    /// where the cluster does not use keys yet.
+    /// Returns the idempotency key of a message that may be for a service: its target has no key and is not a worker of
+    /// the program. Returns `None` otherwise, and under semantics without keys.
     pub(super) fn step_key(
         &mut self,
         to: &Target,
@@ -64,7 +63,7 @@ impl Run<'_> {
         Some(key)
     }
 
-    /// How a call wants to be asked for, where it may be for a service.
+    /// Returns the request options of a call that may be for a service.
     pub(super) fn terms(
         &mut self,
         to: &Target,
@@ -85,7 +84,7 @@ impl Run<'_> {
         Some(Terms {
             key,
             attempt: 1,
-            // Whoever gives a key does so for a step that an earlier run may have asked for.
+            // An earlier run may have used the same explicit key.
             may_repeat: own.is_some() || self.branch().asked.repeats(),
             attempts,
             backoff: retry.map(|retry| retry.backoff),
@@ -93,7 +92,7 @@ impl Run<'_> {
         })
     }
 
-    /// A service has refused for good what a call asked: the call fails, unless it says what is done then.
+    /// Handles a final error from a service: runs `otherwise`, or fails the call.
     pub(super) fn call_refused(
         &mut self,
         refusal: &ErrorData,
@@ -113,7 +112,7 @@ impl Run<'_> {
         self.raise(error, true)
     }
 
-    /// Opens what is done in place of a continuation, with the reason where it reads it.
+    /// Enters an `otherwise` block, passing it the reason if it has a handle.
     pub(super) fn enter_otherwise(
         &mut self,
         otherwise: BlockIndex,
@@ -124,7 +123,7 @@ impl Run<'_> {
         Ok(None)
     }
 
-    /// The current branch waits for the reply of a service.
+    /// Records that the current branch waits for a service's reply.
     pub(super) fn opens_call(&mut self, number: u64, to: &Target, terms: Terms) {
         if let Target::Address(service) = to {
             let service = service.clone();
@@ -136,7 +135,7 @@ impl Run<'_> {
         }
     }
 
-    /// The reply has come.
+    /// Records that the reply has arrived.
     pub(super) fn closes_call(&mut self) {
         if let Some(call) = self.branch().asked.call() {
             self.last_request = Some((self.branch().instruction, call.terms.key));
@@ -144,7 +143,7 @@ impl Run<'_> {
         }
     }
 
-    /// A branch does not wait for its reply any more: its service is told.
+    /// Withdraws a branch's pending request from its service.
     pub(super) fn withdraw(&mut self, branch: usize) {
         if self.next.branches[branch].asked.call().is_none() {
             return;
@@ -162,39 +161,39 @@ impl Run<'_> {
         }
     }
 
-    /// An attempt has begun. What comes in it has to be known again where it may be tried again.
+    /// Saves the key state at the start of an attempt that can be retried.
     pub(super) fn begins_tries(&mut self, attempt: BlockIndex) {
         if self.input.is_some() && self.may_repeat(attempt) {
             self.branch_mut().asked.begin_tries(attempt);
         }
     }
 
-    /// Whether a block is tried again after a failure.
+    /// Returns whether a block is an attempt with `retry`.
     pub(super) fn may_repeat(&self, block: BlockIndex) -> bool {
         let kind = self.block(block).map(|block| &block.kind);
         matches!(kind, Ok(BlockKind::Attempt { retry: Some(_), .. }))
     }
 
-    /// The number under which services know the place of the current branch.
+    /// Returns the step id of the current instruction.
     pub(super) fn known_place(&self) -> u32 {
         number_of(self.places, self.branch().instruction)
     }
 
-    /// Another try of an attempt begins: its steps have the keys that they had.
+    /// Restores the key state for a retry, so that the attempt's steps get the same keys.
     pub(super) fn tries_again(&mut self, attempt: BlockIndex) {
         if self.input.is_some() {
             self.branch_mut().asked.try_again(attempt);
         }
     }
 
-    /// The current branch takes the input of this turn.
+    /// Records that the current branch has consumed this turn's input.
     pub(super) fn takes_input(&mut self) {
         if let Some(input) = self.input {
             self.branch_mut().asked.took(input);
         }
     }
 
-    /// A loop begins its next round. Where no attempt is open, nothing repeats the rounds before.
+    /// Prunes the remembered steps at the start of a loop iteration, unless an open attempt could repeat them.
     pub(super) fn begins_round(&mut self) {
         if self.branch().asked.step_count() <= STEPS_OF_ROUNDS {
             return;
@@ -206,7 +205,7 @@ impl Run<'_> {
     }
 }
 
-/// What tells a request from others.
+/// Returns the bytes that identify a request.
 fn request_of(service: &str, message: &Data) -> Vec<u8> {
     if service != "Http" {
         return message.encode();

@@ -1,9 +1,8 @@
-//! `attempt`: what happens when a command fails inside one.
+//! `attempt`, and the propagation of failures.
 //!
-//! A failure leaves everything up to the nearest attempt that has something left to do: another try
-//! after a rest, or `otherwise`. What was sent and what state outside it has become stands. Limits are
-//! not caught: a turn that has used up what it may cannot go on. Without an attempt a script error
-//! undoes the turn, and `fail` ends the run.
+//! A failure unwinds to the nearest attempt that can handle it, with a retry after a backoff or with `otherwise`. Sent
+//! messages and changes to outer state are not reverted. Limit errors cannot be caught. Without a handler, a script
+//! error reverts the turn and `fail` ends the run.
 
 use super::{End, Flow, Run};
 use crate::codes;
@@ -16,18 +15,18 @@ use crate::machine::is_truthy;
 use crate::turn::Note;
 use crate::worker::{Leaving, Slot, Wait};
 
-/// What an open block does with a failure.
+/// The way in which an open block handles a failure.
 #[derive(Clone, Copy)]
 enum Remedy {
-    /// Another try.
+    /// Retry the attempt.
     Retry,
-    /// The block that gets the error.
+    /// Run this `otherwise` block.
     Otherwise(BlockIndex),
-    /// A saga runs its undos, then the failure goes on.
+    /// Run the saga's undos, then propagate the failure.
     Undo,
-    /// It was an undo that failed: the next one runs.
+    /// An undo failed: continue with the next one.
     DropUndo,
-    /// Other branches are given up, and undo what they did; then the failure goes on.
+    /// Abandon the sibling branches and run their undos, then propagate the failure.
     GiveUp,
 }
 
@@ -39,7 +38,7 @@ impl Run<'_> {
         Ok(entered)
     }
 
-    /// Begins a try: at once the first time, after a rest each other time.
+    /// Starts a try: immediately the first time, and after a backoff on a retry.
     pub(super) fn begin_attempt(&mut self, block: BlockIndex) -> Result<Flow, ScriptError> {
         let failures = self.failures_in(block)?;
         match &self.block(block)?.kind {
@@ -53,9 +52,8 @@ impl Run<'_> {
         }
     }
 
-    /// Leaves everything up to the nearest attempt or saga that can do something about a failure, and
-    /// goes on there. `chosen` says that the script failed by itself. Where nothing can be done, the run
-    /// ends or the turn is undone.
+    /// Unwinds to the nearest attempt or saga that handles a failure. If there is none, a `chosen` failure (such as
+    /// `fail` or a timeout) ends the run, and any other error reverts the turn.
     pub(super) fn raise(
         &mut self,
         error: ScriptError,
@@ -73,8 +71,8 @@ impl Run<'_> {
         }
     }
 
-    /// Leaves everything, from the innermost branch that has something to undo. While undos run already, they go on.
-    /// So it was before the third version, where other branches were dropped.
+    /// Cancels the run under semantics 1 and 2: unwinds from the innermost branch that has undos, and drops the others.
+    /// Has no effect while undos are running.
     pub(super) fn cancel_innermost(&mut self) -> Result<Option<End>, ScriptError> {
         let branches = self.next.branches.iter();
         let mut slots = branches.flat_map(|branch| &branch.stack);
@@ -88,7 +86,7 @@ impl Run<'_> {
         self.raise(ScriptError::cancelled(), true)
     }
 
-    /// The last branch that stands inside one with something to undo, or is it; else the last of all.
+    /// Returns the last branch within the last branch that has undos, or the last branch of all if none has any.
     fn innermost_with_undos(&self) -> usize {
         let branches = &self.next.branches;
         let last = branches.len() - 1;
@@ -108,7 +106,7 @@ impl Run<'_> {
             .unwrap_or(undoes)
     }
 
-    /// Goes on with a failure outside a block in which everything was undone. What the undos did stands.
+    /// Propagates a failure beyond a block whose undos have run. The effects of the undos are kept.
     pub(super) fn raise_outside(
         &mut self,
         block: Option<BlockIndex>,
@@ -148,7 +146,7 @@ impl Run<'_> {
         Ok(None)
     }
 
-    /// The innermost open block that can do something, and what. Only blocks outside `outside` count.
+    /// Returns the innermost block that handles a failure, and how. Only blocks that enclose `outside` are considered.
     fn remedy(
         &mut self,
         outside: Option<BlockIndex>,
@@ -167,12 +165,12 @@ impl Run<'_> {
                 return Ok(gives_up.or(Some((block, remedy))));
             }
         }
-        // A worker that is restarted goes back to where it was: it gives nothing up.
+        // A restarted run resumes at its last wait, so it abandons no branches.
         let restarts = self.definition.options.restart.policy == RestartPolicy::OnFailure;
         Ok(gives_up.filter(|_| !restarts))
     }
 
-    /// Whether the script says what is done if something fails here.
+    /// Returns whether an attempt, a saga or an undo encloses the current command.
     pub(super) fn is_inside_what_catches(&self) -> bool {
         let catches = |block: &BlockIndex| {
             matches!(
@@ -183,7 +181,7 @@ impl Run<'_> {
         self.blocks_that_catch().iter().any(catches)
     }
 
-    /// What an open block does with a failure.
+    /// Returns how an open block handles a failure.
     fn remedy_in(
         &mut self,
         block: BlockIndex,
@@ -208,7 +206,7 @@ impl Run<'_> {
         })
     }
 
-    /// Whether an attempt is not to be tried again after an error.
+    /// Returns whether an error rules out a retry of an attempt.
     fn is_final_in(
         &mut self,
         attempt: BlockIndex,
@@ -217,12 +215,12 @@ impl Run<'_> {
         let enters = self.block(attempt)?.start - 1;
         match self.definition.code.retry_unless(enters) {
             Some(unless) => self.is_final(unless, &error.seen()),
-            // Below the version that has keys, an error said nothing about another try.
+            // Before semantics 2, errors did not affect retries.
             None => Ok(self.input.is_some() && says_final(error)),
         }
     }
 
-    /// Whether `unless` says of an error that no other try is of use.
+    /// Evaluates an `unless` predicate on an error.
     pub(super) fn is_final(
         &mut self,
         unless: OperandIndex,
@@ -241,13 +239,13 @@ impl Run<'_> {
     }
 }
 
-/// Whether an error says that another try is of no use: `passing: false`.
+/// Returns whether an error is marked as not retryable with `passing: false`.
 fn says_final(error: &ScriptError) -> bool {
     let value = error.value.as_ref();
     value.and_then(|value| value.property("passing")) == Some(&Data::Boolean(false))
 }
 
-/// Limits hold for the turn as a whole, and a worker that does not fit its program cannot go on.
+/// Returns false for limit errors, which apply to the whole turn, and for corrupt state.
 fn can_be_caught(error: &ScriptError) -> bool {
     let is_limit = error.code.starts_with("E04");
     !is_limit && error.code != codes::CORRUPT_WORKER.code

@@ -1,7 +1,7 @@
-//! Blocks and loops: entering, leaving, beginning again.
+//! Enters, leaves and repeats blocks.
 //!
-//! A frame for each open block; a value on the stack for each that keeps one. Leaving a block drops
-//! everything that was opened inside it.
+//! Each open block has a frame, and a value on the stack if it has a handle. Leaving a block closes all blocks inside
+//! it.
 
 use super::branches::address_in;
 use super::{Flow, Run};
@@ -11,7 +11,7 @@ use crate::machine::is_truthy;
 use crate::worker::{Leaving, Slot};
 
 impl Run<'_> {
-    /// Opens a block, with the value that it keeps.
+    /// Enters a block, with its value if it has one.
     pub(super) fn enter(
         &mut self,
         block: BlockIndex,
@@ -41,7 +41,7 @@ impl Run<'_> {
         Ok(Flow::Next)
     }
 
-    /// Leaves a block when a condition has the given truth.
+    /// Leaves a block if the truthiness of a condition equals `truth`.
     pub(super) fn leave_if(
         &mut self,
         block: BlockIndex,
@@ -55,7 +55,7 @@ impl Run<'_> {
         }
     }
 
-    /// Begins a loop again.
+    /// Starts the next iteration of a loop.
     pub(super) fn repeat(&mut self, block: BlockIndex) -> Result<Flow, ScriptError> {
         if let Some(owner) = self.leaves_undone_in(block) {
             let end = self.give_up(owner, Leaving::Round(block))?;
@@ -68,7 +68,7 @@ impl Run<'_> {
         Ok(Flow::Next)
     }
 
-    /// Begins a block that keeps a value again, with another value.
+    /// Restarts a block with a new value.
     pub(super) fn repeat_with(
         &mut self,
         block: BlockIndex,
@@ -82,7 +82,7 @@ impl Run<'_> {
         Ok(Flow::Next)
     }
 
-    /// Remembers the outermost state where its block is left: what an instance is found by is its last value.
+    /// Saves the outermost state if its block is being left, so that labels can be computed from its last value.
     fn remember_state(&mut self, branch: usize, kept: usize) {
         if self.definition.labels().is_none() {
             return;
@@ -104,8 +104,8 @@ impl Run<'_> {
         }
     }
 
-    /// Drops everything that was opened inside a block, and but for the first `kept` frames the block
-    /// itself. Gives where the block is left to, and how many values are left on the stack.
+    /// Closes the blocks inside a block, and the block itself if `kept` is 0. Returns its exit instruction and the
+    /// remaining stack height.
     fn close_inside(
         &mut self,
         block: BlockIndex,

@@ -1,8 +1,7 @@
-//! The branches of a running worker: which one runs, what it sees, and which blocks are open to it.
+//! Selects the current branch and resolves its blocks and values.
 //!
-//! Every instruction runs in the current branch. A branch keeps only what it opened itself; the blocks
-//! and values around it are those of the branch that opened it. Which branches there are is up to the
-//! instructions.
+//! Every instruction runs in the current branch. A branch stores only the blocks and values that it opened itself, and
+//! sees those of its ancestors.
 
 use smallvec::{SmallVec, smallvec};
 
@@ -13,7 +12,7 @@ use crate::error::ScriptError;
 use crate::turn::Effect;
 use crate::worker::{Branch, Slot, Wait};
 
-/// What stands for a value's symbolic address: the child, the sender of a message.
+/// Returns the address to which a slot's symbolic address resolves: a child, or the sender of a message.
 pub(super) fn address_in(slot: &Slot) -> Data {
     match slot {
         Slot::Child(address) | Slot::Called { child: address, .. } => address.clone(),
@@ -23,17 +22,15 @@ pub(super) fn address_in(slot: &Slot) -> Data {
 }
 
 impl Run<'_> {
-    /// The branch that runs.
     pub(super) fn branch(&self) -> &Branch {
         &self.next.branches[self.current]
     }
 
-    /// The branch that runs.
     pub(super) fn branch_mut(&mut self) -> &mut Branch {
         &mut self.next.branches.to_mut()[self.current]
     }
 
-    /// Makes a branch that can run the current one. False where all of them wait.
+    /// Switches to a branch that is ready to run. Returns false if all branches are waiting.
     pub(super) fn select_ready(&mut self) -> Result<bool, ScriptError> {
         let is_ready =
             |branch: &Branch| matches!(branch.wait, Wait::Ready) && branch.cancelled.is_empty();
@@ -47,7 +44,7 @@ impl Run<'_> {
         Ok(true)
     }
 
-    /// Makes another branch the current one.
+    /// Switches to a branch unless it is already current.
     pub(super) fn switch(&mut self, to: usize) -> Result<(), ScriptError> {
         if to == self.current {
             return Ok(());
@@ -55,27 +52,27 @@ impl Run<'_> {
         self.make_current(to)
     }
 
-    /// Makes a branch the current one, whatever the number of the current one has come to mean.
+    /// Switches to a branch unconditionally. Use this after branch indices have changed.
     pub(super) fn make_current(&mut self, to: usize) -> Result<(), ScriptError> {
         self.current = to;
         self.functions.host().truncate_slots(0);
         self.tell_addresses()
     }
 
-    /// The current branch waits from now on.
+    /// Suspends the current branch.
     pub(super) fn wait(&mut self, wait: Wait) -> Flow {
         self.branch_mut().wait = wait;
         Flow::Wait
     }
 
-    /// The current branch waits no longer, and does not need its timer and its source any more.
+    /// Ends the wait of the current branch, and releases its request, timer and subscription.
     pub(super) fn end_wait(&mut self) {
         self.withdraw(self.current);
         let ended = std::mem::take(&mut self.branch_mut().wait);
         self.forget_wait(&ended);
     }
 
-    /// What a wait that has ended waited for is not needed any more.
+    /// Cancels the timer and subscription of a wait that has ended.
     pub(super) fn forget_wait(&mut self, ended: &Wait) {
         if let Some(timer) = ended.timer() {
             self.effects.push(Effect::CancelTimer { timer });
@@ -86,7 +83,7 @@ impl Run<'_> {
         }
     }
 
-    /// Tells the functions of this turn which addresses the current branch knows.
+    /// Passes the addresses that are visible in the current branch to the function host.
     pub(super) fn tell_addresses(&self) -> Result<(), ScriptError> {
         let host = self.functions.host();
         for at in self.chain() {
@@ -103,7 +100,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// The current branch and those around it, outermost first.
+    /// Returns the current branch and its ancestors, outermost first.
     pub(super) fn chain(&self) -> SmallVec<[usize; 4]> {
         let mut chain = smallvec![self.current];
         let mut at = self.current;
@@ -115,7 +112,7 @@ impl Run<'_> {
         chain
     }
 
-    /// The blocks that are open to the current branch, innermost first.
+    /// Returns the open blocks of the current branch and its ancestors, innermost first.
     pub(super) fn open_blocks(&self) -> Vec<BlockIndex> {
         let mut open: Vec<BlockIndex> = Vec::new();
         for at in self.chain().into_iter().rev() {
@@ -124,7 +121,8 @@ impl Run<'_> {
         open
     }
 
-    /// The blocks that hear of a failure in the current branch, innermost first: one that was given up fails alone.
+    /// Returns the blocks that can handle a failure of the current branch, innermost first. A failure does not
+    /// propagate out of an abandoned branch.
     pub(super) fn blocks_that_catch(&self) -> Vec<BlockIndex> {
         let mut open: Vec<BlockIndex> = Vec::new();
         for at in self.chain().into_iter().rev() {
@@ -137,8 +135,8 @@ impl Run<'_> {
         open
     }
 
-    /// The branch, among the current one and those around it, that has opened a block, and the place of
-    /// the block among its frames. Nothing where the block is not open.
+    /// Returns the branch (the current one or an ancestor) that opened a block, and the index of the block's frame.
+    /// Returns `None` if the block is not open.
     pub(super) fn owner_of(&self, block: BlockIndex) -> Option<(usize, usize)> {
         let mut next = Some(self.current);
         while let Some(at) = next {
@@ -151,7 +149,7 @@ impl Run<'_> {
         None
     }
 
-    /// How many values the branches around a branch keep: the place of its own first value.
+    /// Returns the number of values that a branch's ancestors hold, which is the position of its own first value.
     pub(super) fn offset_of(&self, branch: usize) -> Result<usize, ScriptError> {
         let branch = &self.next.branches[branch];
         match (branch.parent, branch.frames.first()) {
@@ -160,19 +158,19 @@ impl Run<'_> {
         }
     }
 
-    /// The value at a place, as the current branch counts.
+    /// Like `slot`, for modification.
     pub(super) fn slot_mut(&mut self, place: usize) -> Result<Option<&mut Slot>, ScriptError> {
         let (branch, at) = self.holder_of(place)?;
         Ok(self.next.branches.to_mut()[branch].stack.get_mut(at))
     }
 
-    /// The value at a place, as the current branch counts.
+    /// Returns the value at a position of the combined stack of the current branch and its ancestors.
     pub(super) fn slot(&self, place: usize) -> Result<Option<&Slot>, ScriptError> {
         let (branch, at) = self.holder_of(place)?;
         Ok(self.next.branches[branch].stack.get(at))
     }
 
-    /// The branch that keeps the value at a place, and the position on its stack.
+    /// Returns the branch that holds the value at a position, and the index in its stack.
     pub(super) fn holder_of(&self, place: usize) -> Result<(usize, usize), ScriptError> {
         let mut at = self.current;
         loop {

@@ -1,8 +1,8 @@
-//! `call` and `reply`: a question that waits for its answer.
+//! `call` and `reply`.
 //!
-//! A call sends a message that carries its id and waits for the reply that carries the same; other
-//! messages stay in the mailbox. All attempts of a call have one id, so an answer to an earlier attempt
-//! is an answer. A reply that nobody waits for any more is dropped with a note, which history shows.
+//! A call sends a message with a call id and waits for a reply with the same id, while other messages stay in the
+//! mailbox. All attempts of a call share the id, so a reply to an earlier attempt counts. A reply to a call that has
+//! ended is dropped and noted in history.
 
 use super::{End, Flow, Run};
 use crate::codes;
@@ -13,7 +13,7 @@ use crate::turn::{Effect, Note};
 use crate::worker::{CallId, Intent, PendingCall, Question, Slot, Target, Terms, Wait};
 
 impl Run<'_> {
-    /// Sends a question and waits for the reply.
+    /// Sends a request and waits for the reply.
     pub(super) fn ask(
         &mut self,
         target: OperandIndex,
@@ -45,8 +45,8 @@ impl Run<'_> {
         Ok(self.wait(Wait::Reply { call, timer }))
     }
 
-    /// The number of the next call. It says whether the script says what is done where there is no reply. Where not, the
-    /// call waits for a worker that may be mended, and whose dead letter is sent again.
+    /// Returns the number of the next call, with flags for whether it is retried and whether the script handles a
+    /// missing reply. A call without a handler keeps waiting, since the callee may be fixed and its dead letter resent.
     fn number_of_call(&self, timeout: Option<Timeout>, retry: Option<Retry>) -> u64 {
         if !crate::semantics::deduplicates_calls(self.semantics) {
             return self.next.calls;
@@ -77,7 +77,8 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Answers the sender of a message: its call, where it was one, else with a message. A client is sent nothing.
+    /// Replies to the sender of a message: to its call if there is one, otherwise with a plain message. A client gets a
+    /// response only if the message id is known.
     pub(super) fn reply(
         &mut self,
         handle: Handle,
@@ -122,7 +123,7 @@ impl Run<'_> {
         self.advance()
     }
 
-    /// Keeps that a question is answered: its call would hear if it were not.
+    /// Marks a request as replied to, so that the caller is not notified of a missing reply.
     fn note_answer(&mut self, place: usize, intent: Intent) -> Result<(), ScriptError> {
         let is_answer = crate::semantics::reports_missing_replies(self.semantics)
             && matches!(intent, Intent::Answer(_));
@@ -132,7 +133,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Gives a reply to the call that waits for it.
+    /// Delivers a reply to the call that waits for it.
     pub(super) fn take_reply(
         &mut self,
         id: CallId,
@@ -146,7 +147,7 @@ impl Run<'_> {
             return self.postponed_end();
         }
         let waits = |wait: &Wait| match wait {
-            // What is marked on a call says nothing of which it is: a recording may be older than the marks.
+            // Ignore the flags: a recording may predate them.
             Wait::Reply { call, .. } => CallId::place(call.number) == CallId::place(id.number),
             Wait::Sources(knowledge) => {
                 let mut asked = knowledge.sources.iter();
@@ -190,7 +191,7 @@ impl Run<'_> {
         Ok(None)
     }
 
-    /// How long a wait lasts at most.
+    /// Evaluates an optional timeout, in milliseconds.
     pub(super) fn time_of(&mut self, timeout: Option<Timeout>) -> Result<Option<u64>, ScriptError> {
         let time = timeout.map(|timeout| self.milliseconds(timeout.milliseconds, "a timeout"));
         time.transpose()

@@ -1,8 +1,8 @@
-//! Children whose results a run no longer waits for.
+//! Cancels children whose results a run no longer waits for.
 //!
-//! They are cancelled. If a child may have steps to undo, the branch that abandoned it runs no further instruction
-//! until the child has ended, and the run does not end before that either. A branch that is removed passes its
-//! cancelled children on to its parent.
+//! If a child may have steps to undo, the branch that abandoned it runs no further instruction until the child has
+//! ended, and the run does not end before that either. A branch that is removed passes its cancelled children on to its
+//! parent.
 
 use std::mem;
 
@@ -14,11 +14,11 @@ use crate::error::ScriptError;
 use crate::turn::Effect;
 use crate::worker::{Leaving, Unresolved, UnresolvedKind, Wait, awaited};
 
-/// Ends the message of a cancellation that left steps in doubt, so that the parent learns of it.
+/// The suffix of a cancellation message if steps remain unresolved. The parent checks for it.
 const INCOMPLETE: &str = ", and some of its steps were not undone";
 
 impl Run<'_> {
-    /// Cancels the awaited children among the values of a branch from `first` on.
+    /// Cancels the awaited children on a branch's stack from position `first`.
     pub(super) fn cancel_children(&mut self, branch: usize, first: usize) {
         for position in first..self.next.branches[branch].stack.len() {
             self.cancel_child(branch, position);
@@ -58,7 +58,7 @@ impl Run<'_> {
         self.tracks_sagas() && self.program.may_undo(&child.name)
     }
 
-    /// Takes the end of a cancelled child. False if the call is not that of one.
+    /// Processes the result of a cancelled child. Returns false if the call does not belong to one.
     pub(super) fn take_cancelled(&mut self, call: u64, end: &Data) -> bool {
         let mut branches = self.next.branches.iter().enumerate();
         let found = branches.find_map(|(at, branch)| {
@@ -105,7 +105,7 @@ impl Run<'_> {
         true
     }
 
-    /// The end that the run has postponed, once its last cancelled child has ended.
+    /// Returns the postponed end of the run once its last cancelled child has ended.
     pub(super) fn postponed_end(&mut self) -> Result<Option<End>, ScriptError> {
         let root = &self.next.branches[0];
         if !root.cancelled.is_empty() || !matches!(root.wait, Wait::Ending(_)) {
@@ -121,7 +121,7 @@ impl Run<'_> {
         }
     }
 
-    /// Reports what the end of the run abandons, and postpones the end while children undo their steps.
+    /// Reports the steps that the end of the run abandons, and postpones the end while children undo their steps.
     pub(crate) fn conclude(&mut self, end: End) -> Result<End, ScriptError> {
         if matches!(end, End::Waiting | End::Kept) || !self.tracks_sagas() {
             return Ok(end);

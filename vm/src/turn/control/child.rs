@@ -1,8 +1,7 @@
-//! The end of a child as the reply to a call: `spawn` with `result`.
+//! `spawn` with `result`, which treats the end of a child as the reply to a call.
 //!
-//! The spawn has the number of a call. What the child ends with comes as its reply, perhaps before the worker waits for
-//! it: the block of the child keeps it. A child whose end nobody waits for any more is cancelled; its host is told as a
-//! service is whose call has ended.
+//! The result may arrive before the run waits for it, so the child's block stores it. A child whose result is no longer
+//! awaited is cancelled by withdrawing the call.
 
 use super::{Flow, Run};
 use crate::codes;
@@ -13,7 +12,7 @@ use crate::turn::Effect;
 use crate::worker::{CallId, Intent, PendingCall, Slot, Target, Wait};
 
 impl Run<'_> {
-    /// Starts a child, and opens the block that knows its address and keeps its end.
+    /// Starts a child, and enters the block that holds its address and its result.
     pub(super) fn run_child(
         &mut self,
         block: BlockIndex,
@@ -27,7 +26,7 @@ impl Run<'_> {
         self.enter(block, Some(Slot::Called { child, call, end }))
     }
 
-    /// Goes on with the end of a child, or waits for it.
+    /// Continues with the result of a child, or waits for it.
     pub(super) fn await_child(
         &mut self,
         block: BlockIndex,
@@ -57,7 +56,8 @@ impl Run<'_> {
         Ok(self.wait(Wait::Reply { call, timer }))
     }
 
-    /// Keeps the end of a child. Whoever waits for it goes on there. False where the call is none of a child.
+    /// Stores the result of a child and wakes the branch that waits for it. Returns false if the call does not belong
+    /// to a child.
     pub(super) fn take_end(&mut self, number: u64, body: &Data) -> Result<bool, ScriptError> {
         let awaits = |slot: &Slot| slot.awaited().is_some_and(|(call, _)| call == number);
         let mut branches = self.next.branches.iter();
@@ -78,7 +78,7 @@ impl Run<'_> {
         Ok(true)
     }
 
-    /// A child has failed, or was ended: so does the command, unless it says what is done then.
+    /// Handles a child that failed or was stopped: runs `otherwise`, or fails the command.
     fn child_failed(
         &mut self,
         refusal: &ErrorData,
@@ -105,7 +105,7 @@ impl Run<'_> {
         Ok(done.map_or(Flow::Next, Flow::Stop))
     }
 
-    /// The time for the end of a child is over: nobody waits for it any more.
+    /// Cancels a child after the wait for its result has timed out.
     pub(super) fn give_up_child(&mut self, child: Handle) -> Result<(), ScriptError> {
         let (branch, position) = self.holder_of(self.slot_of(child)?)?;
         self.cancel_child(branch, position);
@@ -113,7 +113,7 @@ impl Run<'_> {
     }
 }
 
-/// What cancels children whose ends a run waits for no more, each with the number of its call.
+/// Returns the effects that cancel children, given with the numbers of their calls.
 pub(crate) fn cancelled<'a>(
     run: [u8; 16],
     children: impl Iterator<Item = (u64, &'a Address)>,

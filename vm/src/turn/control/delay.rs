@@ -1,7 +1,7 @@
 //! `delay`, and the timers of all waits.
 //!
-//! The host arms a timer and gives it back as an input. A timer that the worker does not wait for is
-//! ignored with a note. During a delay the mailbox keeps messages.
+//! The host arms a timer and delivers it as an input. A timer that no branch waits for is ignored with a note. Messages
+//! stay in the mailbox during a delay.
 
 use super::{End, Flow, Run};
 use crate::codes;
@@ -19,7 +19,7 @@ impl Run<'_> {
         Ok(self.wait(Wait::Time { timer }))
     }
 
-    /// A new timer of this run.
+    /// Sets a timer and returns its number.
     pub(super) fn set_timer(&mut self, rest_ms: u64) -> u64 {
         let timer = self.next.timers;
         self.next.timers += 1;
@@ -30,7 +30,7 @@ impl Run<'_> {
         timer
     }
 
-    /// An operand that is a time in milliseconds: rounded up, and 0 where it is negative.
+    /// Evaluates a duration in milliseconds. It is rounded up, and a negative value becomes 0.
     pub(super) fn milliseconds(
         &mut self,
         milliseconds: OperandIndex,
@@ -50,7 +50,7 @@ impl Run<'_> {
         )))
     }
 
-    /// Gives a timer to the branch that waits for it.
+    /// Delivers a timer to the branch that waits for it.
     pub(super) fn take_timer(&mut self, timer: u64) -> Result<Option<End>, ScriptError> {
         let mut branches = self.next.branches.iter();
         let Some(at) = branches.position(|branch| branch.wait.timers().any(|set| set == timer))

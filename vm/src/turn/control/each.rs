@@ -1,7 +1,6 @@
-//! `forEach`: a loop over an array that is read once.
+//! Sequential `forEach`.
 //!
-//! The items are kept as long as the loop is open, so that what happens to the state they came from
-//! changes nothing.
+//! The array is evaluated once and stored while the loop is open, so later state changes do not affect the loop.
 
 use super::{Flow, Run};
 use crate::codes;
@@ -13,7 +12,7 @@ use crate::machine::freeze::Purpose;
 use crate::worker::{Slot, item_of};
 
 impl Run<'_> {
-    /// Opens a loop over the items of an array, where it has some.
+    /// Enters a loop over an array, or skips it if the array is empty.
     pub(super) fn enter_each(
         &mut self,
         block: BlockIndex,
@@ -27,7 +26,7 @@ impl Run<'_> {
         self.enter(block, Some(Slot::Items { items, at: 0 }))
     }
 
-    /// The array that a loop goes over, as it is kept.
+    /// Evaluates and freezes the array of a loop.
     pub(super) fn items_of(&mut self, items: OperandIndex) -> Result<Data, ScriptError> {
         let value = self.evaluate(items)?;
         if !matches!(value, Value::Array(_) | Value::Frozen(Data::Array(_))) {
@@ -41,7 +40,7 @@ impl Run<'_> {
         Ok(items)
     }
 
-    /// Goes on with the next item, or leaves the loop.
+    /// Continues with the next item, or leaves the loop.
     pub(super) fn next_item(&mut self, block: BlockIndex) -> Result<Flow, ScriptError> {
         let place = self.block(block)?.base as usize;
         let Some(Slot::Items { items, at }) = self.slot(place)? else {

@@ -1,6 +1,4 @@
-//! `complete` and `fail`: the ends that a script chooses.
-//!
-//! Both end the run wherever they stand. What the turn did before stands.
+//! `complete` and `fail`, which end a run from any position and keep the effects of the turn.
 
 use super::{End, Flow, Run};
 use crate::codes;
@@ -11,7 +9,7 @@ use crate::machine::freeze::Purpose;
 use crate::worker::Leaving;
 
 impl Run<'_> {
-    /// Ends the run with a result, which is normalised as a message is.
+    /// Ends the run with a result, which is normalised like a message.
     pub(super) fn complete(&mut self, result: OperandIndex) -> Result<Flow, ScriptError> {
         let value = self.evaluate(result)?;
         let result = if value.is_undefined() {
@@ -26,7 +24,7 @@ impl Run<'_> {
         Ok(Flow::Stop(End::Completed(result)))
     }
 
-    /// Fails: the run ends with an error, unless an attempt catches it.
+    /// Raises a failure, which ends the run unless an attempt catches it.
     pub(super) fn fail(&mut self, error: OperandIndex) -> Result<Flow, ScriptError> {
         let value = self.evaluate(error)?;
         let shown = self.freeze(&value, Purpose::State)?;
@@ -43,7 +41,7 @@ impl Run<'_> {
     }
 }
 
-/// The text of an error value: its own message where it has one.
+/// Returns the message for a failure value: its `message` property if it has one.
 fn failure_message(value: &Data) -> String {
     match value {
         Data::Text(text) => text.to_string(),

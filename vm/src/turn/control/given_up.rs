@@ -1,9 +1,9 @@
-//! Branches that are given up while their sagas are open: those undo what they did before anything else goes on.
+//! Runs the undos of branches that are abandoned while their sagas are open.
 //!
-//! Before it: whatever leaves a `parallel`, a `race` or items while some branch has not ended. After it: the branch that
-//! had opened them, which goes on as it would have at once. All that is given up stands still. Then the last branch
-//! undoes its steps, then the one before it; an undo that ran already goes on. What leaves the block on purpose leaves
-//! its own sagas too: they have succeeded.
+//! This happens when control leaves a `parallel`, a `race` or a concurrent `forEach` before all branches have ended.
+//! The abandoned branches are suspended, and then undo their steps one at a time, last branch first. An undo that is
+//! already running continues. Afterwards the parent branch performs the pending exit. The branch that leaves
+//! deliberately does not undo its own sagas, which count as successful.
 
 use std::mem;
 
@@ -13,7 +13,7 @@ use crate::error::ScriptError;
 use crate::turn::Note;
 use crate::worker::{Branch, Leaving, Slot, Wait};
 
-/// The failure with which a saga of the branch undoes its steps, where one does.
+/// Returns the failure for which a saga of the branch is running its undos, if any.
 fn failure_in(branch: &mut Branch) -> Option<&mut Option<Box<ScriptError>>> {
     branch.stack.iter_mut().find_map(|slot| match slot {
         Slot::Saga { failure } if failure.is_some() => Some(failure),
@@ -21,15 +21,15 @@ fn failure_in(branch: &mut Branch) -> Option<&mut Option<Box<ScriptError>>> {
     })
 }
 
-/// Whether a saga of the branch undoes its steps.
+/// Returns whether a saga of the branch is running its undos.
 fn undoes(branch: &Branch) -> bool {
     let mut slots = branch.stack.iter();
     slots.any(|slot| matches!(slot, Slot::Saga { failure: Some(_) }))
 }
 
 impl Run<'_> {
-    /// Whether something is to be undone in the branches inside a branch when the current one leaves them. Its own
-    /// sagas, and those around it, do not count.
+    /// Returns whether leaving the descendants of `owner` abandons steps that must be undone. The sagas of the current
+    /// branch and its ancestors do not count.
     pub(super) fn leaves_undone(&self, owner: usize) -> bool {
         if !crate::semantics::undoes_abandoned_branches(self.semantics) {
             return false;
@@ -41,14 +41,14 @@ impl Run<'_> {
         })
     }
 
-    /// The same for what leaves a block.
+    /// Returns the branch that owns a block, if leaving the block abandons steps that must be undone.
     pub(super) fn leaves_undone_in(&self, block: BlockIndex) -> Option<usize> {
         self.branch().parent?;
         let (owner, _) = self.owner_of(block)?;
         (owner != self.current && self.leaves_undone(owner)).then_some(owner)
     }
 
-    /// Gives up all branches inside a branch, which goes on when they have undone what they did.
+    /// Abandons all descendants of `owner`, which performs the exit once they have run their undos.
     pub(super) fn give_up(
         &mut self,
         owner: usize,
@@ -61,7 +61,7 @@ impl Run<'_> {
             }
             match self.undoing(owner, at) {
                 Some(undoing) if undoing == at => {
-                    // It ends behind its undos, whatever it was to do there.
+                    // The branch ends after its undos, even if a handler would have caught the original failure.
                     if let Some(failure) = failure_in(&mut self.next.branches.to_mut()[at]) {
                         *failure = Some(Box::new(ScriptError::cancelled()));
                     }
@@ -74,7 +74,7 @@ impl Run<'_> {
         self.undo_next(owner)
     }
 
-    /// The outermost branch around or at a place inside `owner` of which a saga undoes its steps.
+    /// Returns the outermost branch that is running undos, among `at` and its ancestors below `owner`.
     fn undoing(&self, owner: usize, at: usize) -> Option<usize> {
         let (mut next, mut found) = (at, None);
         while next != owner {
@@ -87,7 +87,7 @@ impl Run<'_> {
         found
     }
 
-    /// What a branch leaves on purpose is not undone.
+    /// Discards the undos of a branch that leaves deliberately.
     pub(super) fn forget_undos(&mut self, at: usize) {
         let branch = &mut self.next.branches.to_mut()[at];
         branch.undos.clear();
@@ -96,7 +96,7 @@ impl Run<'_> {
         }
     }
 
-    /// A branch waits for nothing any more, and for no child.
+    /// Suspends an abandoned branch: ends its wait and cancels its children.
     pub(super) fn stand_still(&mut self, at: usize) {
         self.report_abandoned(at);
         self.withdraw(at);
@@ -110,7 +110,7 @@ impl Run<'_> {
         }
     }
 
-    /// Has the last branch inside a branch undo its steps. Where none is left, the outer one goes on.
+    /// Starts the undos of the last descendant of `owner`, or resumes `owner` if none is left.
     fn undo_next(&mut self, owner: usize) -> Result<Option<End>, ScriptError> {
         loop {
             let last = self.end_of(owner) - 1;
@@ -131,7 +131,7 @@ impl Run<'_> {
         }
     }
 
-    /// A branch does what it was to do when it gave up those inside it.
+    /// Performs the exit that a branch postponed when it abandoned its descendants.
     fn go_on_behind(&mut self, owner: usize) -> Result<Option<End>, ScriptError> {
         self.make_current(owner)?;
         let Wait::Undone(leaving) = mem::take(&mut self.branch_mut().wait) else {
@@ -151,7 +151,7 @@ impl Run<'_> {
         })
     }
 
-    /// The branch that has given up the current one, where one has.
+    /// Returns the ancestor that abandoned the current branch, if any.
     fn given_up_by(&self) -> Option<usize> {
         let mut at = self.current;
         loop {
@@ -164,8 +164,8 @@ impl Run<'_> {
         }
     }
 
-    /// Nothing is left around the current branch that does something about a failure: the run fails, or the branch was
-    /// given up and has undone everything.
+    /// Handles a failure that has no handler left. The run fails, unless the branch was abandoned and has just finished
+    /// its undos.
     pub(super) fn fail_at_last(&mut self, error: ScriptError) -> Result<Option<End>, ScriptError> {
         match self.given_up_by() {
             Some(owner) => {
@@ -176,7 +176,7 @@ impl Run<'_> {
         }
     }
 
-    /// Has the whole run undo what it did, and end. An end that it is coming to already stands.
+    /// Cancels the run after undoing its open sagas. Has no effect if the run is already ending.
     pub(super) fn cancel(&mut self) -> Result<Option<End>, ScriptError> {
         if !crate::semantics::undoes_abandoned_branches(self.semantics) {
             return self.cancel_innermost();

@@ -1,8 +1,7 @@
-//! `forEach` with several items at a time: each has a branch of its own.
+//! Concurrent `forEach`, which runs each item in its own branch.
 //!
-//! The branch that opens them waits at its join. It begins the next item where there is room, in the order of the
-//! array; when all have ended, it goes on with what they gave. Whatever else leaves the block cancels the branches in
-//! it, as those of a `parallel`.
+//! The parent waits at the join. It starts items in array order as capacity allows, and continues with their results
+//! once all have ended. Any other exit from the block cancels its branches, as in `parallel`.
 
 use std::mem;
 
@@ -17,7 +16,7 @@ use crate::machine::freeze::Purpose;
 use crate::worker::{Asked, Branch, Leaving, Slot, Wait};
 
 impl Run<'_> {
-    /// Opens a block for the items of an array. Its join begins them.
+    /// Enters the block of a concurrent loop. Its join instruction starts the items.
     pub(super) fn enter_items(
         &mut self,
         block: BlockIndex,
@@ -28,7 +27,7 @@ impl Run<'_> {
         self.enter(block, Some(Slot::Results { items, next: 0 }))
     }
 
-    /// Begins the next item, waits for those that run, or goes on behind all of them.
+    /// Starts the next item, waits for running items, or continues after the last one.
     pub(super) fn join_items(
         &mut self,
         block: BlockIndex,
@@ -72,7 +71,7 @@ impl Run<'_> {
         self.enter(results, Some(slot))
     }
 
-    /// Opens the branch of an item, behind those of the items before it.
+    /// Creates the branch of an item, after those of earlier items.
     fn begin_item(&mut self, item: BlockIndex, value: Data, at: u32) -> Result<(), ScriptError> {
         let (identity, place) = (self.identity, self.known_place());
         let asked = match self.input {
@@ -94,7 +93,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// An item has ended, perhaps in the middle of it: what it gives is kept, and there is room for the next.
+    /// Evaluates the result of an item and ends its branch, possibly early.
     pub(super) fn end_item(
         &mut self,
         block: BlockIndex,
@@ -115,7 +114,7 @@ impl Run<'_> {
         self.leave_item(block, given)
     }
 
-    /// The branch of an item has ended with a value.
+    /// Stores the result of an item, removes its branch and wakes the parent.
     pub(super) fn leave_item(
         &mut self,
         block: BlockIndex,

@@ -1,8 +1,7 @@
-//! The machine of the control level: runs a worker's instructions from one wait to the next.
+//! The command interpreter, which runs a worker's control instructions from one wait to the next.
 //!
-//! `turn` comes before it and after it; one file per family of instructions. It works on a copy of the
-//! branch, so that a trap leaves the worker as it was. Every instruction is metered. Functions of the
-//! script are run by the expression machine.
+//! It works on a copy of the branches, so a trap leaves the run unchanged. Every instruction is metered. Script
+//! functions run in the function interpreter, `machine`.
 
 mod again;
 mod arrival;
@@ -49,22 +48,22 @@ pub(crate) use asking::HTTP_FIELDS;
 pub(crate) use child::cancelled;
 pub(crate) use wait::offers_again;
 
-/// How a run of instructions ended.
+/// The reason why the interpreter stopped.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum End {
-    /// At a wait.
+    /// All branches are waiting.
     Waiting,
-    /// By `complete` or at the end of the root.
+    /// The run executed `complete` or reached the end of its commands.
     Completed(Data),
-    /// By `fail`.
+    /// The run failed.
     Failed(ScriptError),
-    /// By `kill(self)`.
+    /// The run executed `kill(self)`.
     KilledSelf,
-    /// The message was not taken, and some branch does not wait for messages now: nothing has changed.
+    /// No branch accepted the message, but one may do so later. Nothing has changed.
     Kept,
 }
 
-/// What one instruction leads to.
+/// The effect of an instruction on control flow.
 pub(crate) enum Flow {
     /// The instruction pointer has been set.
     Next,
@@ -74,41 +73,41 @@ pub(crate) enum Flow {
     Stop(End),
 }
 
-/// One turn while it runs.
+/// A turn in progress.
 pub(crate) struct Run<'a> {
     pub(crate) program: &'a Program,
     pub(crate) definition: &'a WorkerDefinition,
     pub(crate) identity: &'a Identity,
     pub(crate) phase: Phase,
     pub(crate) now_ms: u64,
-    /// The id of the input; none where the host uses no keys.
+    /// The id of the input, or `None` under semantics without idempotency keys.
     pub(crate) input: Option<[u8; 16]>,
-    /// The version of what scripts mean.
+    /// The semantics version.
     pub(crate) semantics: u32,
-    /// Under which numbers services know places, as in [`Worker::places`](crate::worker::Worker).
+    /// The step ids of a migrated run.
     pub(crate) places: &'a [(u32, u32)],
     pub(crate) functions: Functions<'a>,
     pub(crate) next: NextWorker<'a>,
-    /// The branch that runs.
+    /// The index of the current branch.
     pub(crate) current: usize,
     pub(crate) effects: Vec<Effect>,
     pub(crate) notes: Notes,
     pub(crate) sends: u64,
-    /// What the last run left for the states that this turn opens.
+    /// State values inherited from the previous run, for the blocks that this turn enters.
     pub(crate) kept: Vec<KeptState>,
-    /// The outermost state of a worker with labels, where its block was left.
+    /// The last value of the outermost state, if the worker has labels and this turn left the state's block.
     pub(crate) left: Option<Data>,
-    /// The side effects that this turn has left in doubt.
+    /// The side effects that this turn has left unresolved.
     reports: Vec<Unresolved>,
     /// Whether the input of this turn is a cancellation.
     is_cancelled: bool,
-    /// The instruction and key of the last request that was sent or answered in this turn.
+    /// The instruction and key of the last request that was sent or replied to in this turn.
     last_request: Option<(u32, StepKey)>,
     /// Whether the turn stores something that semantics before version 4 would not.
     pub(crate) needs_fourth: bool,
 }
 
-/// The parts of a worker that a turn changes. What it has not changed yet is the worker's own.
+/// The mutable parts of a run, copied on first write.
 pub(crate) struct NextWorker<'a> {
     pub(crate) branches: Cow<'a, [Branch]>,
     pub(crate) config: Cow<'a, Data>,
@@ -119,7 +118,7 @@ pub(crate) struct NextWorker<'a> {
     pub(crate) calls: u64,
 }
 
-/// What a turn has changed of a worker, stored only when it succeeds.
+/// The changes that a turn has made, which are stored only if it succeeds.
 pub(crate) struct Changes {
     branches: Option<Vec<Branch>>,
     config: Option<Data>,
@@ -144,7 +143,7 @@ impl NextWorker<'_> {
     }
 }
 
-/// Takes out what is not the worker's own.
+/// Takes a part if the turn has modified it.
 fn changed<T: ToOwned<Owned: Default> + ?Sized>(part: &mut Cow<'_, T>) -> Option<T::Owned> {
     match part {
         Cow::Owned(part) => Some(mem::take(part)),
@@ -153,12 +152,12 @@ fn changed<T: ToOwned<Owned: Default> + ?Sized>(part: &mut Cow<'_, T>) -> Option
 }
 
 impl Changes {
-    /// The branches that follow those of the worker.
+    /// Returns the branches as they are after the turn.
     pub(crate) fn branches<'a>(&'a self, worker: &'a Worker) -> &'a [Branch] {
         self.branches.as_deref().unwrap_or(&worker.branches)
     }
 
-    /// Makes the changes of the turn.
+    /// Applies the changes to the run.
     pub(crate) fn store(self, worker: &mut Worker) {
         if let Some(branches) = self.branches {
             worker.branches = branches;
@@ -179,7 +178,7 @@ impl Changes {
 }
 
 impl<'a> Run<'a> {
-    /// A turn of a worker of this definition. Made where it stays, since it is large.
+    /// Starts a turn. This is inlined because the struct is too large to move cheaply.
     #[inline(always)]
     pub(crate) fn new(
         (program, definition): (&'a Program, &'a WorkerDefinition),
@@ -221,8 +220,8 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Begins the turn: gives the input to the branch that waits for it. What comes back is an end that
-    /// it leads to before any instruction runs.
+    /// Delivers the input to the branch that waits for it. Returns an `End` if the turn stops before any instruction
+    /// runs.
     pub(crate) fn give(&mut self, input: Input) -> Result<Option<End>, ScriptError> {
         if self.next.branches.is_empty() {
             return Err(ScriptError::ended());
@@ -292,7 +291,7 @@ impl<'a> Run<'a> {
         Ok(End::Waiting)
     }
 
-    /// The same. `see` is told after each instruction where its command stands in the scripts.
+    /// Like `run`, but calls `see` after each instruction with the source offset of its command.
     pub(crate) fn run_seen(
         &mut self,
         mut see: impl FnMut(&Run<'a>, u32),
@@ -308,7 +307,7 @@ impl<'a> Run<'a> {
         Ok(End::Waiting)
     }
 
-    /// Where the current command stands in the scripts.
+    /// Returns the source offset of the current command.
     pub(crate) fn place(&self) -> u32 {
         let at = self.branch().instruction as usize;
         let span = self.definition.code.spans.get(at);
@@ -327,7 +326,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Effects, notes, use, and the worker as it is to be. The turn is over then.
+    /// Ends the turn, and returns its effects, notes, resource usage and changes.
     pub(crate) fn finish(&mut self) -> (Vec<Effect>, Notes, Used, Changes) {
         if !self.reports.is_empty() {
             self.store_reports();
@@ -405,7 +404,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// An instruction that is about other workers.
+    /// Executes an instruction that involves other workers.
     fn step_to_others(&mut self, instruction: &Instruction) -> Result<Flow, ScriptError> {
         match instruction {
             Instruction::ActorSend { target, message } => self.send(*target, *message),
@@ -440,7 +439,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Goes on with the next instruction.
+    /// Advances to the next instruction.
     fn advance(&mut self) -> Result<Flow, ScriptError> {
         self.branch_mut().instruction += 1;
         Ok(Flow::Next)
@@ -458,7 +457,7 @@ impl<'a> Run<'a> {
             .ok_or_else(|| ScriptError::corrupt("a block is not in the program"))
     }
 
-    /// Adds the place of the current command to an error.
+    /// Adds the position of the current command to an error's stack.
     pub(crate) fn at_command(&self, error: ScriptError) -> ScriptError {
         let Some(span) = self
             .definition

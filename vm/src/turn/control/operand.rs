@@ -1,7 +1,6 @@
-//! Operands: constants, addresses, refs and literals with such parts, resolved when a command runs.
+//! Evaluates the operands of commands: constants, addresses, refs, and literals that contain them.
 //!
-//! What comes out of state or a message is never resolved again. Depth is bounded when a program is
-//! made or decoded.
+//! Values read from state or messages are never evaluated again. Verification bounds the depth of operands.
 
 use super::Run;
 use crate::commands::instruction::{Handle, Operand, OperandIndex};
@@ -17,20 +16,21 @@ use crate::machine::freeze::Purpose;
 use crate::machine::host::Host;
 use crate::worker::{Slot, gate_of, item_of, key_text};
 
-/// Whether a constant has no symbolic addresses that are replaced where it is used.
+/// Returns whether a constant can be used without resolving symbolic addresses. A function resolves its own when it
+/// runs.
 fn is_settled(value: &Data) -> bool {
     !value.has_symbolic() || matches!(value, Data::Function(_))
 }
 
 impl<'a> Run<'a> {
-    /// The value of an operand of the current instruction.
+    /// Evaluates an operand of the current instruction.
     pub(super) fn evaluate(&mut self, operand: OperandIndex) -> Result<Value<'a>, ScriptError> {
         let definition = self.definition;
         let operand = definition.code.operands.get(operand.0 as usize);
         let data = match operand
             .ok_or_else(|| ScriptError::corrupt("an operand is not in the program"))?
         {
-            // As it stands in the program.
+            // Borrowed from the program, without a copy.
             Operand::Value(value) if is_settled(value) => return Ok(Value::of(value)),
             Operand::Value(value) => self.resolve_symbolic(value)?,
             Operand::Myself => self.symbolic(Symbolic::Itself)?,
@@ -80,7 +80,7 @@ impl<'a> Run<'a> {
         Ok(self.functions.value(data))
     }
 
-    /// A time that is written as a text in milliseconds; what else it is, is judged where it is used.
+    /// Converts a duration string to milliseconds. Other values are validated where they are used.
     fn in_milliseconds(&self, time: Value<'a>) -> Result<Value<'a>, ScriptError> {
         let Some(text) = time.as_text() else {
             return Ok(time);
@@ -113,7 +113,7 @@ impl<'a> Run<'a> {
         ))
     }
 
-    /// Calls a script function; an error says which command it was called for.
+    /// Calls a script function, adding the current command to the stack of any error.
     pub(super) fn call(
         &mut self,
         function: &Value<'a>,
@@ -124,7 +124,7 @@ impl<'a> Run<'a> {
             .map_err(|error| self.at_command(error))
     }
 
-    /// Makes data of a value that outlives the turn.
+    /// Converts a value to immutable data.
     pub(super) fn freeze(
         &mut self,
         value: &Value<'a>,
@@ -135,7 +135,7 @@ impl<'a> Run<'a> {
             .map_err(|error| self.at_command(error))
     }
 
-    /// A value in an error message.
+    /// Describes a value for an error message.
     pub(super) fn describe(&self, value: &Value<'a>) -> String {
         match value.as_data() {
             Some(data) => describe(&data),
@@ -143,7 +143,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// The value of an operand that has to be a function.
+    /// Evaluates an operand that must be a function.
     pub(super) fn function(
         &mut self,
         operand: OperandIndex,
@@ -169,7 +169,7 @@ impl<'a> Run<'a> {
         key.map_err(|error| self.at_command(error))
     }
 
-    /// A constant with its symbolic addresses replaced.
+    /// Resolves the symbolic addresses in a constant.
     fn resolve_symbolic(&self, value: &Data) -> Result<Data, ScriptError> {
         let host = self.functions.host();
         let resolved =
@@ -177,7 +177,7 @@ impl<'a> Run<'a> {
         resolved.map_err(|_| self.too_deep())
     }
 
-    /// The address that stands for a symbolic one in this run.
+    /// Resolves a symbolic address for this run.
     fn symbolic(&self, symbolic: Symbolic) -> Result<Data, ScriptError> {
         match self.functions.host().resolve(symbolic) {
             Some(Data::Undefined) => {
@@ -194,7 +194,7 @@ impl<'a> Run<'a> {
         self.at_command(ScriptError::new(codes::CLOSED_BLOCK, what))
     }
 
-    /// The current value of a state or message.
+    /// Returns the current value of a handle.
     pub(super) fn value_of(&self, handle: Handle) -> Result<Data, ScriptError> {
         match self.slot(self.slot_of(handle)?)? {
             Some(Slot::State(value) | Slot::Message { body: value, .. }) => Ok(value.clone()),
@@ -215,7 +215,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// The place of a handle's value on the stack; an error when its block is not open.
+    /// Returns the stack position of a handle's value. Fails if its block is not open.
     pub(super) fn slot_of(&self, handle: Handle) -> Result<usize, ScriptError> {
         let block = self
             .definition

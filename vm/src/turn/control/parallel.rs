@@ -1,8 +1,8 @@
-//! `parallel` and `race`: branches of one worker, and how they end.
+//! `parallel` and `race`.
 //!
-//! The branch that opens them waits at its join until all have ended, or the first one of a race has.
-//! Branches begin in order, each running until it waits. Whatever leaves the block (the end of a race,
-//! a jump, a failure) cancels the branches in it, with their timers; replies to their calls come late.
+//! The parent waits at the join until all branches have ended, or for a race the first. Branches start in order, and
+//! each runs until it waits. Leaving the block, by the end of a race, a jump or a failure, cancels its branches and
+//! their timers. Later replies to their calls are dropped.
 
 use smallvec::smallvec;
 
@@ -35,7 +35,7 @@ impl Run<'_> {
         Ok(self.wait(Wait::Branches))
     }
 
-    /// Adds branches at a place of the list.
+    /// Inserts branches at an index, and updates the parent indices of later ones.
     pub(super) fn open_branches(&mut self, at: usize, opened: Vec<Branch>) {
         let branches = self.next.branches.to_mut();
         for later in &mut branches[at..] {
@@ -48,7 +48,7 @@ impl Run<'_> {
         branches.splice(at..at, opened);
     }
 
-    /// The current branch has ended: so has what opened it, where it was the last one or this is a race.
+    /// Ends the current branch. Its parent resumes if it was the last one or the block is a race.
     pub(super) fn end_branch(&mut self) -> Result<Flow, ScriptError> {
         let Some(parent) = self.branch().parent else {
             return Err(ScriptError::corrupt("a branch ends that nothing opened"));
@@ -74,7 +74,7 @@ impl Run<'_> {
         Ok(Flow::Next)
     }
 
-    /// Cancels all branches inside a branch, which then is the current one and runs.
+    /// Cancels all descendants of a branch, and resumes that branch.
     pub(super) fn drop_inside(&mut self, branch: usize) -> Result<(), ScriptError> {
         let end = self.end_of(branch);
         for inner in branch + 1..end {
@@ -95,14 +95,14 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// The place behind the last branch inside a branch: they stand together behind it.
+    /// Returns the index after the last descendant of a branch. Descendants are contiguous and follow it.
     pub(super) fn end_of(&self, branch: usize) -> usize {
         let inside = |inner: &&Branch| inner.parent.is_some_and(|parent| parent as usize >= branch);
         let behind = self.next.branches[branch + 1..].iter();
         branch + 1 + behind.take_while(inside).count()
     }
 
-    /// How many branches a branch has opened that have not ended.
+    /// Returns the number of running children of a branch.
     pub(super) fn branches_of(&self, branch: usize) -> usize {
         let inside = &self.next.branches[branch + 1..self.end_of(branch)];
         let opened = |inner: &&Branch| inner.parent == Some(branch as u32);
@@ -122,7 +122,7 @@ impl Run<'_> {
             parent.cancelled.extend(cancelled);
             let opened = parent.frames.last();
             let opened = opened.and_then(|block| blocks.get(block.0 as usize));
-            // The steps of an item are its own: whoever goes on behind it takes others in any case.
+            // Items have separate key state, so it is not merged into the parent.
             if !matches!(
                 opened.map(|block| &block.kind),
                 Some(BlockKind::Items { .. })

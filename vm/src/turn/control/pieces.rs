@@ -1,7 +1,6 @@
-//! A turn that is taken apart and put together again at each instruction.
+//! A test mode that serialises and restores all branches before each instruction.
 //!
-//! Before: tests of whoever compiles scripts, which compare it with a turn in one piece. After: the same end, since any
-//! instruction is a point at which a worker can be resumed.
+//! Comparing it with a normal turn shows that a run can resume at any instruction.
 
 use std::borrow::Cow;
 
@@ -12,11 +11,11 @@ use crate::worker::Asked;
 use crate::worker::Branch;
 
 impl Run<'_> {
-    /// Runs the instructions, and stores all branches and reads them again before each.
+    /// Like `run`, but round-trips the branches through their encoding before each instruction.
     pub(crate) fn run_in_pieces(&mut self) -> Result<End, ScriptError> {
-        const CAN_BE_STORED: &str = "branches can be stored and read again";
+        const CAN_BE_STORED: &str = "branches survive an encoding round trip";
         loop {
-            // Snapshots keep what branches have asked behind everything else.
+            // Request trackers are not part of a branch's encoding; snapshots append them.
             let asked: Vec<_> = self.next.branches.iter().map(|one| &one.asked).collect();
             let bytes = postcard::to_allocvec(&(&self.next.branches, asked)).expect(CAN_BE_STORED);
             let (mut branches, asked): (Vec<Branch>, Vec<Asked>) =

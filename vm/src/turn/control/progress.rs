@@ -1,8 +1,7 @@
-//! `progress` of a call: what is done each time its service tells how far it has come.
+//! The `progress` handler of a call, which runs for each progress report from the service.
 //!
-//! `CallProgress` stands before the call and names a block. What is told opens it; when it is left, the call waits on, with
-//! the time that it had. Guarantees: nothing in the block waits (`verify`), so a call is at its wait between any two
-//! turns. Left to others: asking, and the reply (`call`).
+//! `CallProgress` precedes the call and names the handler's block. After the handler, the call keeps waiting with its
+//! original timeout. The verifier forbids waits in the handler, so between turns a branch is always at the call.
 
 use std::mem;
 
@@ -14,7 +13,7 @@ use crate::turn::Note;
 use crate::worker::{Branch, CallId, Slot, Wait};
 
 impl Run<'_> {
-    /// Gives what a service told to the call that waits for its reply.
+    /// Delivers a progress report to the call that it belongs to.
     pub(super) fn take_progress(
         &mut self,
         id: CallId,
@@ -42,7 +41,7 @@ impl Run<'_> {
         Ok(None)
     }
 
-    /// Goes on to the call; where that waits already, it waits on.
+    /// Advances to the call, and resumes its wait if a progress handler interrupted it.
     pub(super) fn pass_progress(&mut self) -> Result<Flow, ScriptError> {
         let held = self.branch_mut().asked.held();
         self.advance()?;

@@ -1,8 +1,8 @@
-//! A reactive function: computed from its sources, again whenever one of them says something else.
+//! Evaluates a reactive function whenever one of its sources changes.
 //!
-//! A turn stores what came and runs the function from the top over the known values. At the first unknown
-//! one it stops and subscribes; when it comes to its end, sources that it did not read are unsubscribed.
-//! A result that differs from the last goes to the output; the host tells it to those who read it.
+//! A turn stores the update and reruns the function from the start with the stored values. At the first source without
+//! a value, it stops and subscribes. When the function completes, the sources that it did not read are unsubscribed. A
+//! changed result goes to the outbox, and the host notifies subscribers.
 
 use super::value::subscription;
 use super::{End, Flow, Run};
@@ -23,7 +23,7 @@ impl<'a> Run<'a> {
         self.compute(Box::default(), function)
     }
 
-    /// A clock has come to its next time.
+    /// Handles the tick of a clock source.
     pub(super) fn tick(
         &mut self,
         mut knowledge: Box<Knowledge>,
@@ -41,7 +41,7 @@ impl<'a> Run<'a> {
         Ok(None)
     }
 
-    /// A source has told something.
+    /// Handles an update from a subscribed source.
     pub(super) fn take_source(
         &mut self,
         watch: u64,
@@ -57,7 +57,7 @@ impl<'a> Run<'a> {
         self.compute_if(changed, knowledge)
     }
 
-    /// A service has answered.
+    /// Handles a service's reply to an effect.
     pub(super) fn take_effect(
         &mut self,
         watch: u64,
@@ -66,7 +66,7 @@ impl<'a> Run<'a> {
         let Wait::Sources(mut knowledge) = std::mem::take(&mut self.branch_mut().wait) else {
             return Err(ScriptError::corrupt("it reads no sources"));
         };
-        // No message is an error: it is what a service refused with.
+        // Normalised messages never contain error objects, so this is a service error.
         let told = match answer {
             refusal @ Data::Error(_) => Told {
                 said: Some(Said::Error(refusal)),
@@ -100,7 +100,7 @@ impl<'a> Run<'a> {
         Ok(None)
     }
 
-    /// Runs the function until it has a result or waits for a source, and waits.
+    /// Runs the function until it has a result or needs a pending source, and then waits.
     fn compute(
         &mut self,
         mut knowledge: Box<Knowledge>,
@@ -120,7 +120,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Runs the function once over what is known.
+    /// Runs the function once with the stored source values.
     fn run_function(
         &mut self,
         knowledge: &Knowledge,
@@ -147,7 +147,7 @@ impl<'a> Run<'a> {
     fn normalise_result(&mut self, value: &Value<'a>) -> Result<Data, ScriptError> {
         let result = self.freeze(value, Purpose::Message)?;
         let limits = self.functions.limits();
-        // It travels with its chain and its versions.
+        // Leave space for the dependency chain and the source versions.
         const AROUND_BYTES: u64 = 64 << 10;
         if u64::from(result.shape().byte_count) + AROUND_BYTES > limits.message_bytes {
             return Err(self.at_command(ScriptError::limit(Limit::MessageBytes, limits)));
@@ -155,9 +155,9 @@ impl<'a> Run<'a> {
         Ok(result)
     }
 
-    /// Begins to read a source. True where it is known at once.
+    /// Starts reading a source. Returns whether its value is available immediately.
     fn open(&mut self, knowledge: &mut Knowledge, source: Data) -> Result<bool, ScriptError> {
-        // Where it is read already, it has not told anything yet.
+        // The source is already subscribed, but has sent no value yet.
         if knowledge.sources.iter().any(|known| known.source == source) {
             return Ok(false);
         }
@@ -205,7 +205,7 @@ impl<'a> Run<'a> {
         known.timer = Some(self.set_timer(last_ms + period_ms - self.now_ms));
     }
 
-    /// The function has come to its end: with a result, or an error, which is one.
+    /// Stores the function's result or error, drops unread sources, and publishes the result if it changed.
     fn settle(
         &mut self,
         knowledge: &mut Knowledge,
@@ -213,7 +213,7 @@ impl<'a> Run<'a> {
         read: &[bool],
     ) {
         let mut place = 0;
-        // A host without keys of steps cannot withdraw a question.
+        // Requests can be withdrawn only under semantics with idempotency keys.
         let run = self.input.map(|_| self.identity.run);
         let effects = &mut self.effects;
         knowledge.sources.retain(|known| {
@@ -242,8 +242,7 @@ impl<'a> Run<'a> {
     }
 }
 
-/// What is to be done about a source that is read no more. A service that has not answered is asked no more, where
-/// `run` says who asks it.
+/// Returns the effect that releases a source. A pending request is withdrawn only if `run` is given.
 fn forgotten(known: &Known, run: Option<[u8; 16]>) -> Option<Effect> {
     match (known.timer, Source::read(&known.source)) {
         (Some(timer), _) => Some(Effect::CancelTimer { timer }),

@@ -1,4 +1,4 @@
-//! New idempotency keys for the steps of a saga that has been undone, for when an `attempt` runs it again.
+//! Renews the idempotency keys of a saga's steps after they were undone, so that an `attempt` can run them again.
 
 use super::Run;
 use crate::commands::instruction::BlockIndex;
@@ -20,7 +20,8 @@ impl Run<'_> {
         }
         if self.tracks_sagas() {
             let block = self.block(saga)?;
-            // Only requests keep their place numbers in a migration. The number of another message may be that of a request.
+            // Only requests keep their step ids in a migration. The id of any other message may equal that of a
+            // request.
             let instructions = self.definition.code.range(block.start..block.end);
             let requests = instructions.filter(|(_, instruction)| {
                 self.program.may_ask_service(self.definition, instruction)
@@ -36,7 +37,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// The key for a request at a place, given its key in the first try.
+    /// Returns the current key of a request, given its key in the first try.
     pub(super) fn renewed(&mut self, key: StepKey, place: u32) -> StepKey {
         let Some(renewals) = self.renewals() else {
             return key;
@@ -70,7 +71,7 @@ impl Run<'_> {
             .any(|branch| branch.asked.may_repeat())
     }
 
-    /// The scopes that contain the current branch, outermost first, as far as its first `values` values go.
+    /// Returns the scopes of the current branch, outermost first, considering only its first `values` stack values.
     fn scopes(&self, values: usize) -> Vec<Scope> {
         let slots = self
             .chain()

@@ -1,4 +1,4 @@
-//! Records the side effects that a turn leaves in doubt, and resolves those that a retry has settled.
+//! Records the side effects that a turn leaves unresolved, and removes those that a retry resolves.
 
 use super::Run;
 use crate::commands::instruction::BlockIndex;
@@ -8,7 +8,7 @@ use crate::turn::Note;
 use crate::worker::{Site, StepKey, Unresolved, UnresolvedKind, Wait};
 
 impl<'a> Run<'a> {
-    /// Whether the saga rules of semantics version 4 apply.
+    /// Returns whether the saga rules of semantics version 4 apply.
     pub(super) const fn tracks_sagas(&self) -> bool {
         crate::semantics::tracks_sagas(self.semantics)
     }
@@ -28,13 +28,13 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Whether an earlier try of a request has succeeded and recorded its undo, so that a repetition leaves no doubt.
+    /// Returns whether an earlier try of a request succeeded and recorded its undo, which also covers a repetition.
     fn has_undo_for(&self, key: Option<StepKey>) -> bool {
         let mut undos = self.next.branches.iter().flat_map(|branch| &branch.undos);
         key.is_some() && undos.any(|undo| undo.key == key)
     }
 
-    /// Reports a waiting branch that is given up. Outside sagas, only a cancellation makes an open call worth a report.
+    /// Reports a waiting branch that is abandoned. Outside sagas, a pending call is reported only on cancellation.
     pub(super) fn report_abandoned(&mut self, branch: usize) {
         let branch = &self.next.branches[branch];
         let position = self.position(branch.instruction);
@@ -43,7 +43,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Reports the call of the current branch, which ends without a definite answer, if it belongs to a step with an undo.
+    /// Reports the current call, which ends without a definite reply, if it belongs to a step with an undo.
     pub(super) fn report_unanswered(&mut self, why: &str) {
         let branch = self.branch();
         let key = branch.asked.call().map(|call| call.terms.key);
@@ -51,22 +51,22 @@ impl<'a> Run<'a> {
         self.report(entry.filter(|entry| entry.kind == UnresolvedKind::Interrupted));
     }
 
-    /// The call of the current branch has its reply or its final error.
+    /// Updates the reports after the current call has received its reply or its final error.
     pub(super) fn report_answer(&mut self, answer: &Data) {
         let key = self.branch().asked.call().map(|call| call.terms.key);
-        // A refusal answers one attempt. Another attempt of the call may still take effect.
+        // An error applies to one attempt. Another attempt of the call may still take effect.
         let was_repeated =
             matches!(&self.branch().wait, Wait::Reply { call, .. } if call.attempts > 1);
         match answer {
             Data::Error(error) if was_repeated || !is_definite(error) => {
-                self.report_unanswered("got no definite answer");
+                self.report_unanswered("got no definite reply");
             }
             _ if key.is_some() => self.resolve(|entry| entry.key == key),
             _ => {}
         }
     }
 
-    /// Reports a step with an undo that a failure leaves. `handler` is the block that catches the failure.
+    /// Reports a step with an undo that a failure interrupts. `handler` is the block that catches the failure.
     pub(super) fn report_failure(
         &mut self,
         handler: Option<BlockIndex>,
@@ -81,7 +81,7 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    /// The step whose undo is recorded here has ended after all: in the `otherwise` of its call, or in a retry.
+    /// Removes the reports of a step that has completed after all, through the `otherwise` of its call or a retry.
     pub(super) fn resolve_step(&mut self) {
         let is_retry = self.branch().asked.repeats();
         if self.reports.is_empty() && !is_retry {
@@ -96,7 +96,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Whether a request with this key was interrupted, so that it may have taken effect and was not undone.
+    /// Returns whether a request with this key was interrupted, so that it may have taken effect and was not undone.
     pub(super) fn is_in_doubt(&self, key: StepKey) -> bool {
         self.unresolved()
             .any(|entry| entry.kind == UnresolvedKind::Interrupted && entry.key == Some(key))
@@ -136,12 +136,12 @@ impl<'a> Run<'a> {
     }
 }
 
-/// Whether an error says that the request was refused, and not that its answer was lost or unreadable.
+/// Returns whether an error means that the request was rejected, as opposed to a lost or unreadable reply.
 fn is_definite(error: &ErrorData) -> bool {
     let property = |name: &str| error.properties().get(&name.into());
     let is_final = property("passing") != Some(&Data::Boolean(true));
     let is_from_service =
         property("status").is_some() || property("code") == Some(&Data::text("E-service-error"));
-    // A worker that fails with a value has decided against the request.
+    // A worker that fails with a value has rejected the request.
     is_final && is_from_service || property("value").is_some()
 }

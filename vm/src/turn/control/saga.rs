@@ -1,9 +1,8 @@
-//! `saga` and `compensate`: undoing what was done when what comes later fails.
+//! `saga` and `compensate`.
 //!
-//! A finished step records its undo with the saga around it: where the undo stands, and what the blocks
-//! between the two kept then. When a failure leaves the saga, the recorded undos run in reverse, each
-//! with what it kept; then the failure goes on. An undo that fails itself is noted, and the next one
-//! runs. A saga that ends without a failure forgets its undos.
+//! A completed step records its undo in the enclosing saga, together with the current values of the blocks in between.
+//! When a failure leaves the saga, the undos run in reverse order with those values, and then the failure propagates. A
+//! failed undo is reported, and the next one runs. A saga that succeeds discards its undos.
 
 use super::{End, Flow, Run};
 use crate::commands::instruction::{BlockIndex, BlockKind};
@@ -17,7 +16,7 @@ impl Run<'_> {
         self.enter(block, Some(Slot::Saga { failure: None }))
     }
 
-    /// Records an undo, and goes on behind it.
+    /// Records an undo and skips over its block.
     pub(super) fn record_undo(&mut self, undo: BlockIndex) -> Result<Flow, ScriptError> {
         let definition = self.block(undo)?;
         let BlockKind::Undo { saga } = definition.kind else {
@@ -72,7 +71,8 @@ impl Run<'_> {
         Ok(Flow::Next)
     }
 
-    /// The key of the last request of the step that ends here, if the service ignores a repetition of the whole step.
+    /// Returns the key of the last request of the step that ends here, if all of the step's effects are idempotent
+    /// requests.
     fn key_of_step(&self) -> Option<StepKey> {
         let (at, key) = self.last_request?;
         let code = &self.definition.code;
@@ -85,7 +85,8 @@ impl Run<'_> {
         (has_keys && step.contains(&at)).then_some(key)
     }
 
-    /// Whether a retry has repeated a step that already has its undo. The step took effect once, so it is undone once.
+    /// Returns whether a retry has repeated a step that already has its undo. The step took effect once, so it is
+    /// undone once.
     fn is_recorded(&self, owner: usize, undo: &Undo) -> bool {
         let mut undos = self.next.branches[owner].undos.iter();
         undo.key.is_some()
@@ -96,7 +97,7 @@ impl Run<'_> {
             && undos.any(|known| (known.block, known.key) == (undo.block, undo.key))
     }
 
-    /// Whether a saga has something to undo.
+    /// Returns whether a saga has recorded undos.
     pub(super) fn has_undos(&self, saga: BlockIndex) -> bool {
         let owner = self.owner_of(saga);
         owner.is_some_and(|(owner, _)| {
@@ -105,7 +106,7 @@ impl Run<'_> {
         })
     }
 
-    /// A failure is leaving a saga: its undos run first.
+    /// Starts the undos of a saga that a failure is leaving.
     pub(super) fn compensate(
         &mut self,
         saga: BlockIndex,
@@ -117,7 +118,7 @@ impl Run<'_> {
         self.next_undo(saga)
     }
 
-    /// An undo has ended: the next one runs, or the failure goes on.
+    /// Ends an undo and continues with the next.
     pub(super) fn end_undo(&mut self, undo: BlockIndex) -> Result<Flow, ScriptError> {
         let BlockKind::Undo { saga } = self.block(undo)?.kind else {
             return Err(ScriptError::corrupt("an undo ends that is none"));
@@ -125,7 +126,7 @@ impl Run<'_> {
         Ok(self.next_undo(saga)?.map_or(Flow::Next, Flow::Stop))
     }
 
-    /// An undo has failed: that is noted, and it counts as ended.
+    /// Reports a failed undo and skips to its end.
     pub(super) fn drop_undo(
         &mut self,
         undo: BlockIndex,
@@ -145,7 +146,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Runs the last undo that is left of a saga. Where none is, the failure goes on outside.
+    /// Runs the last remaining undo of a saga. If there is none, propagates the failure.
     fn next_undo(&mut self, saga: BlockIndex) -> Result<Option<End>, ScriptError> {
         let (owner, depth) = self.owner_of(saga).ok_or_else(not_open)?;
         let place = self.block(saga)?.base as usize;

@@ -1,7 +1,6 @@
-//! `send`, and turning values into targets and messages.
+//! `send`, and the conversion of values to targets and messages.
 //!
-//! A message is normalised when it is sent. A target is an address; a worker value has become its name
-//! at the build stage.
+//! Targets are always addresses, because the build stage has replaced workers with their names.
 
 use super::{Flow, Run};
 use crate::codes;
@@ -28,7 +27,7 @@ impl<'a> Run<'a> {
         let message = self.normalise(&value)?;
         self.count_send()?;
         let key = self.step_key(&to, &message, own);
-        // Whoever gives a key does so for a step that an earlier run may have asked for.
+        // An earlier run may have used the same explicit key.
         let may_repeat = own.is_some() || self.branch().asked.repeats();
         let intent = match key {
             Some(key) if may_repeat => Intent::Repeat(key),
@@ -43,7 +42,7 @@ impl<'a> Run<'a> {
         self.advance()
     }
 
-    /// The address in a value that stands for a target.
+    /// Converts a value to an address.
     pub(super) fn address(&self, value: &Value<'a>, command: &str) -> Result<Address, ScriptError> {
         if let Value::Frozen(Data::Address(address)) = value {
             return Ok(Address::clone(address));
@@ -55,7 +54,7 @@ impl<'a> Run<'a> {
         Err(self.at_command(ScriptError::new(codes::NOT_AN_ADDRESS, what)))
     }
 
-    /// The address, or the outbox where it is this root's own.
+    /// Converts a value to a target, recognising a root instance's own outbox.
     pub(super) fn target(&self, value: &Value<'a>, command: &str) -> Result<Target, ScriptError> {
         let address = self.address(value, command)?;
         let is_own = |address| is_outbox_of(address, &self.identity.address);
@@ -67,7 +66,7 @@ impl<'a> Run<'a> {
         })
     }
 
-    /// Counts one message, spawn or kill.
+    /// Counts one message, spawn or kill against the limit.
     pub(super) fn count_send(&mut self) -> Result<(), ScriptError> {
         self.sends += 1;
         let limits = self.functions.limits();
@@ -77,7 +76,7 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    /// A value as it travels: as `JSON.parse(JSON.stringify(value))` would make it.
+    /// Normalises a value like `JSON.parse(JSON.stringify(value))`, checks its size and charges for it.
     pub(super) fn normalise(&mut self, value: &Value<'a>) -> Result<Data, ScriptError> {
         let message = self.freeze(value, Purpose::Message)?;
         let limits = self.functions.limits();

@@ -1,7 +1,6 @@
-//! `spawn`, `cancel` and `kill`: the starts and ends of other workers.
+//! `spawn`, `cancel` and `kill`.
 //!
-//! A child's key is known within the turn (`worker`).
-//! Killing oneself ends the turn at once.
+//! A child's key is derived from the parent's run id, so its address is known within the turn.
 
 use super::{End, Flow, Run};
 use crate::commands::instruction::{BlockIndex, OperandIndex, WorkerIndex};
@@ -12,7 +11,7 @@ use crate::turn::Effect;
 use crate::worker::{CallId, Identity, Slot, child_key};
 
 impl Run<'_> {
-    /// Starts a child and opens the block that knows its address.
+    /// Starts a child, and enters the block that holds its address.
     pub(super) fn spawn(
         &mut self,
         block: BlockIndex,
@@ -24,7 +23,7 @@ impl Run<'_> {
         self.enter(block, Some(Slot::Child(Data::from(child))))
     }
 
-    /// Starts a child and gives its address. `call` is the call whose reply its end is.
+    /// Starts a child and returns its address. If `call` is set, the child's result is the reply to that call.
     pub(super) fn start_child(
         &mut self,
         worker: WorkerIndex,
@@ -58,7 +57,7 @@ impl Run<'_> {
         Ok(child)
     }
 
-    /// Has a worker undo what its open sagas did, and end; oneself at once.
+    /// Cancels an instance, which undoes its open sagas and ends. Cancelling `self` takes effect in this turn.
     pub(super) fn cancel_other(
         &mut self,
         target: OperandIndex,
@@ -77,7 +76,7 @@ impl Run<'_> {
         self.advance()
     }
 
-    /// Ends a worker; oneself at once.
+    /// Kills an instance. Killing `self` ends the turn immediately.
     pub(super) fn kill(&mut self, target: OperandIndex) -> Result<Flow, ScriptError> {
         let value = self.evaluate(target)?;
         let target = self.address(&value, "kill")?;

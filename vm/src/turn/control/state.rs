@@ -1,7 +1,7 @@
-//! `withState` and `modifyState`: values that live as long as their block.
+//! `withState` and `modifyState`.
 //!
-//! The initialiser and the updater are script functions. State keeps every value but functions; its
-//! size is bounded for the worker as a whole.
+//! A state lives as long as its block, and can hold any value except functions. The size limit applies to the whole
+//! run.
 
 use super::{Flow, Run};
 use crate::commands::instruction::{BlockIndex, BlockKind, Handle, OperandIndex};
@@ -12,7 +12,7 @@ use crate::machine::freeze::Purpose;
 use crate::worker::Slot;
 
 impl Run<'_> {
-    /// Opens a block with the state that the last run left for it, or that its initialiser makes.
+    /// Enters a state block with the value inherited from the previous run, or else with the initialiser's result.
     pub(super) fn enter_state(
         &mut self,
         block: BlockIndex,
@@ -30,7 +30,7 @@ impl Run<'_> {
         self.enter(block, Some(Slot::State(value)))
     }
 
-    /// What the last run left for a block: that of the same name, or the next without one.
+    /// Takes the inherited value for a block: the one with the same name, or the next unnamed one.
     fn take_kept(&mut self, block: BlockIndex) -> Result<Option<Data>, ScriptError> {
         if self.kept.is_empty() {
             return Ok(None);
@@ -42,7 +42,7 @@ impl Run<'_> {
         Ok(found.map(|at| self.kept.remove(at).value))
     }
 
-    /// Replaces a state.
+    /// Replaces a state with the result of its updater.
     pub(super) fn update(
         &mut self,
         handle: Handle,
@@ -69,7 +69,7 @@ impl Run<'_> {
         self.advance()
     }
 
-    /// Refuses state that is too large; the state of `replaced` will be overwritten.
+    /// Checks the state size limit for a new value, which may replace that of `replaced`.
     fn check_state(&self, value: &Data, replaced: Option<Handle>) -> Result<(), ScriptError> {
         let more = u64::from(value.shape().byte_count);
         let replaced = match replaced {
@@ -80,7 +80,7 @@ impl Run<'_> {
         self.check_kept(more.saturating_sub(less))
     }
 
-    /// Refuses to keep more when the worker keeps too much then.
+    /// Checks that the run can store `more` additional bytes.
     pub(super) fn check_kept(&self, more: u64) -> Result<(), ScriptError> {
         let branches = self.next.branches.iter();
         let bytes = branches.fold(more, |sum, branch| sum + branch.kept_bytes());

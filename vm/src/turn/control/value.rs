@@ -1,7 +1,7 @@
-//! `waitForValue`: waiting until what a source says matches, or giving up after a time.
+//! `waitForValue`, which waits until the value of a source matches a predicate.
 //!
-//! The command subscribes; what is told passes the mailbox, as a reply does. A value that does not match
-//! is passed over. An error of the source is a failure of the command.
+//! The command subscribes to the source. Updates bypass the mailbox, and those that do not match are ignored. An error
+//! from the source fails the command.
 
 use super::{End, Flow, Run};
 use crate::codes;
@@ -13,7 +13,7 @@ use crate::reactive::{Said, Source, Told, instance_key, result_request, state_re
 use crate::turn::{Effect, Note};
 use crate::worker::{CallId, Slot, Wait};
 
-/// The instance that a source stands for, and what is asked of it.
+/// Returns the instance and the subscription request for a source. Clocks and effects have none.
 pub(super) fn subscription(source: Source) -> Option<(Address, Data)> {
     match source {
         Source::State { of, name } => Some((of, state_request(&name))),
@@ -26,7 +26,7 @@ pub(super) fn subscription(source: Source) -> Option<(Address, Data)> {
 }
 
 impl Run<'_> {
-    /// Subscribes to a source and waits for a value of it.
+    /// Subscribes to a source and waits for a matching value.
     pub(super) fn watch(
         &mut self,
         source: OperandIndex,
@@ -46,7 +46,7 @@ impl Run<'_> {
         Ok(self.wait(Wait::Value { watch, timer }))
     }
 
-    /// The number of a new subscription or question, counted as a message.
+    /// Allocates the number of a subscription or request, which counts as a send.
     pub(super) fn next_watch(&mut self) -> Result<u64, ScriptError> {
         self.count_send()?;
         let watch = self.next.calls;
@@ -54,7 +54,7 @@ impl Run<'_> {
         Ok(watch)
     }
 
-    /// Gives what a source told to the branch that reads it.
+    /// Delivers a source update to the branch that subscribed to it.
     pub(super) fn take_told(
         &mut self,
         id: CallId,

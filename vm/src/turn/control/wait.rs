@@ -1,8 +1,8 @@
-//! `waitFor` and `when`: taking a message, or giving up after a time.
+//! `waitFor` and `when`, which wait for a message.
 //!
-//! A message is offered to the branches in order. A predicate decides. It is dropped, with a note which
-//! history shows, when every branch waits for a message and none takes it; while one of them waits for
-//! something else, or keeps other messages, it stays in the mailbox.
+//! A message is offered to the branches in order, and the first whose predicate matches accepts it. If none does, it
+//! stays in the mailbox as long as some branch is waiting for something else or defers other messages. Otherwise it is
+//! dropped and noted in history.
 
 use smallvec::SmallVec;
 
@@ -19,12 +19,12 @@ use crate::machine::is_truthy;
 use crate::turn::Note;
 use crate::worker::{Branch, CallId, Slot, Wait};
 
-/// Whether a branch can take a message.
+/// Returns whether a branch is waiting for a message.
 fn listens(branch: &Branch) -> bool {
     matches!(branch.wait, Wait::Message { .. })
 }
 
-/// Whether a branch may want a message at a later time that it does not take now.
+/// Returns whether a branch may later accept a message that it does not accept now.
 fn may_listen_later(code: &ControlCode, branch: &Branch) -> bool {
     match branch.wait {
         Wait::Time { .. } | Wait::Reply { .. } | Wait::Value { .. } => true,
@@ -37,9 +37,9 @@ fn may_listen_later(code: &ControlCode, branch: &Branch) -> bool {
     }
 }
 
-/// Whether messages that nobody wanted have to be offered again after a turn: some branch waits for a
-/// message where none did before, or decides by what may have changed; or none is left that might want
-/// one later, so that they are to be dropped.
+/// Returns whether deferred messages must be offered again after a turn. That is the case if a branch has reached a new
+/// wait, if a predicate depends on values that may have changed, or if no branch can accept them later, so that they
+/// must be dropped.
 pub(crate) fn offers_again(code: &ControlCode, before: &[Branch], after: &[Branch]) -> bool {
     let any_later =
         |branches: &[Branch]| branches.iter().any(|branch| may_listen_later(code, branch));
@@ -55,7 +55,7 @@ pub(crate) fn offers_again(code: &ControlCode, before: &[Branch], after: &[Branc
     })
 }
 
-/// Whether the predicate of a wait is a function that is always the same.
+/// Returns whether the predicate of a wait is a constant function.
 fn decides_alone(code: &ControlCode, instruction: u32) -> bool {
     match code.instructions.get(instruction as usize) {
         Some(Instruction::BlockEnterAwait { predicate, .. }) => {
@@ -67,7 +67,7 @@ fn decides_alone(code: &ControlCode, instruction: u32) -> bool {
 }
 
 impl Run<'_> {
-    /// Waits for a message, for a time where the command says so.
+    /// Waits for a message, with an optional timeout.
     pub(super) fn listen(&mut self, timeout: Option<Timeout>) -> Result<Flow, ScriptError> {
         let rest_ms = self.time_of(timeout)?;
         let timer = rest_ms.map(|rest_ms| self.set_timer(rest_ms));
@@ -120,7 +120,7 @@ impl Run<'_> {
         Ok(Some(End::Kept))
     }
 
-    /// Has a received message take the place of another one.
+    /// Replaces the message of one handle with that of another.
     pub(super) fn replace(&mut self, handle: Handle, by: Handle) -> Result<Flow, ScriptError> {
         let message = self.slot(self.slot_of(by)?)?.cloned();
         let place = self.slot_of(handle)?;
@@ -137,7 +137,7 @@ impl Run<'_> {
         }
     }
 
-    /// The block that the wait of the current branch opens with a message, where it takes it.
+    /// Returns the block that the current wait enters for a message, or `None` if it does not accept the message.
     fn wanted(&mut self, body: &Data) -> Result<Option<BlockIndex>, ScriptError> {
         let definition = self.definition;
         let at = self.branch().instruction as usize;
@@ -166,7 +166,7 @@ impl Run<'_> {
         Ok(is_truthy(&matched))
     }
 
-    /// A wait has lasted as long as it may.
+    /// Handles the timeout of a wait: runs `otherwise`, or fails the command.
     pub(super) fn time_is_over(
         &mut self,
         otherwise: Option<BlockIndex>,
@@ -182,7 +182,7 @@ impl Run<'_> {
     }
 }
 
-/// What a script is told of a wait whose time is over.
+/// Returns the error value that a script sees for a timeout.
 pub(super) fn timed_out(what: &str) -> Data {
     let reason = Data::object_from([
         ("code", Data::from(codes::TIMED_OUT.code)),

@@ -1,7 +1,6 @@
-//! `get(source)`, and what else a reactive function may not do while it runs.
+//! `get(source)` in reactive functions.
 //!
-//! Before: `control/react`, which says what is known. After: the same, which asks what was read. A source that is not
-//! known ends the run of the function, which a script cannot catch.
+//! Reading a source that has no value yet aborts the function with a trap that the script cannot catch.
 
 use super::host::RunHost;
 use super::reading::Reading;
@@ -14,17 +13,17 @@ use crate::machine::freeze::Purpose;
 use crate::reactive::{Said, Source};
 
 impl RunHost<'_> {
-    /// A reactive function runs from here on.
+    /// Starts recording the reads of a reactive function.
     pub(crate) fn begin_reading(&self, reading: Reading) {
         *self.reading.borrow_mut() = Some(reading);
     }
 
-    /// What it has read.
+    /// Stops recording and returns the reads.
     pub(crate) fn end_reading(&self) -> Reading {
         self.reading.borrow_mut().take().unwrap_or_default()
     }
 
-    /// Why a reactive function may not ask for time or chance.
+    /// Fails if a reactive function is running, because those cannot use time or randomness.
     pub(super) fn impure(&self, what: &str, hint: &str) -> Result<(), Trap> {
         if self.reading.borrow().is_none() {
             return Ok(());

@@ -1,7 +1,7 @@
-//! What run-stage functions may ask: time, chance, addresses of the running worker, the console.
+//! The [`Host`] for functions that run in a turn. It provides time, randomness, addresses and the console.
 //!
-//! The machine asks, the turn answers. Chance is a generator seeded by the run id, the step and the
-//! random number that came with the input; it is not for secrets.
+//! The random generator is seeded from the run id, the step number and the input's seed. It is not suitable for
+//! secrets.
 
 use std::borrow::Cow;
 use std::cell::{Cell, RefCell};
@@ -21,33 +21,32 @@ use crate::text::Text;
 use crate::turn::TurnContext;
 use crate::worker::{Identity, Worker, key_text, outbox_of};
 
-/// The functions of the language at the run stage, as `HostRef::index` numbers them.
+/// The script API functions that are available at the run stage, in `HostRef::index` order.
 pub const RUN_STAGE_NAMES: [&str; 4] = ["worker", "stateOf", "effect", "clock"];
 
 /// What is wrong with any other use of them.
 const FUNCTION_ONLY: &str = "a function of the language can only be called";
 
-/// What a reactive function is given to read its sources.
+/// The `get` function that is passed to a reactive function.
 pub(super) const GET: HostRef = HostRef::new(0, 4);
 
-/// Answers the machine within one turn.
+/// The host for one turn.
 pub(crate) struct RunHost<'a> {
     now_ms: u64,
     seed: [u8; 32],
     generator: Cell<Option<[u64; 4]>>,
     identity: &'a Identity,
     outbox: RefCell<Cow<'a, Option<Address>>>,
-    /// For each value on the stack: its handle, and the address that stands for it.
+    /// The handle and the associated address of each stack value.
     slots: RefCell<SmallVec<[(Handle, Data); 4]>>,
     lines: RefCell<Vec<String>>,
     line_bytes: Cell<u64>,
     limits: &'a Limits,
-    /// While a reactive function runs: what it reads.
+    /// The reads of the reactive function that is running, if any.
     pub(super) reading: RefCell<Option<Reading>>,
 }
 
 impl<'a> RunHost<'a> {
-    /// For one turn of a worker.
     pub(crate) fn new(worker: &'a Worker, context: &TurnContext<'a>) -> RunHost<'a> {
         let identity = &worker.identity;
         let mut seed = [0; 32];
@@ -70,17 +69,17 @@ impl<'a> RunHost<'a> {
         }
     }
 
-    /// Says where output goes; the host publishes that of a worker without an outbox.
+    /// Sets the destination of output. Without one, the run is a root and its host publishes the output.
     pub(crate) fn set_outbox(&self, outbox: Option<Address>) {
         *self.outbox.borrow_mut() = Cow::Owned(outbox);
     }
 
-    /// A block with a value was opened.
+    /// Registers the address of a block that was entered.
     pub(crate) fn push_slot(&self, handle: Handle, address: Data) {
         self.slots.borrow_mut().push((handle, address));
     }
 
-    /// The value of an open block has another address.
+    /// Replaces the address of an open block.
     pub(crate) fn replace_slot(&self, handle: Handle, address: Data) {
         let mut slots = self.slots.borrow_mut();
         let known = slots.iter_mut().rfind(|(known, _)| *known == handle);
@@ -89,12 +88,12 @@ impl<'a> RunHost<'a> {
         }
     }
 
-    /// Blocks were left until so many values are on the stack.
+    /// Drops the addresses of blocks that were left, keeping the first `count`.
     pub(crate) fn truncate_slots(&self, count: usize) {
         self.slots.borrow_mut().truncate(count);
     }
 
-    /// The lines written to the console.
+    /// Takes the lines written to the console.
     pub(crate) fn take_lines(&self) -> Vec<String> {
         std::mem::take(&mut self.lines.borrow_mut())
     }
@@ -203,7 +202,7 @@ impl<'p> Host<'p> for RunHost<'_> {
     }
 }
 
-/// `worker("Name", key?)` of a running worker.
+/// Implements `worker("Name", key?)` at the run stage.
 fn worker<'p>(machine: &mut Machine<'p>, arguments: &[Value<'p>]) -> Result<Value<'p>, Trap> {
     let name = match arguments.first().and_then(Value::as_text) {
         Some(name) if !name.is_empty() => name.to_string(),
@@ -225,7 +224,7 @@ fn worker<'p>(machine: &mut Machine<'p>, arguments: &[Value<'p>]) -> Result<Valu
     Ok(machine.value(Data::from(Address { name, key })))
 }
 
-/// Four words of state from the seed, by BLAKE3.
+/// Derives the generator state from a seed with BLAKE3.
 fn seeded(seed: &[u8; 32]) -> [u64; 4] {
     let hash = blake3::keyed_hash(seed, b"troupe chance 1");
     let mut state = [0; 4];

@@ -1,7 +1,6 @@
-//! The option `labels` of `act`: short texts that an instance is found by, made of its state.
+//! The `labels` option of `act`, which derives searchable strings from an instance's state.
 //!
-//! Before it: the end of a turn. After it: the host, which keeps them and finds instances by them.
-//! Guarantees: without time and chance; a function that fails costs no turn.
+//! The host evaluates it after a turn, without time or randomness. An error in the function does not fail the turn.
 
 use std::collections::BTreeMap;
 
@@ -15,18 +14,18 @@ use crate::machine::freeze::Purpose;
 use crate::program::{Program, WorkerDefinition};
 use crate::worker::Worker;
 
-/// What an instance is found by: names with values.
+/// The labels of an instance, by name.
 pub type Labels = BTreeMap<String, String>;
 
-/// Labels of an instance at most.
+/// The maximum number of labels per instance.
 const LABELS_MAX: usize = 16;
 
-/// Bytes of a name, and of a value, at most.
+/// The maximum length of a label's name or value.
 const LABEL_BYTES_MAX: usize = 256;
 
 impl Worker {
-    /// The labels by which others find the worker, as its state has them now; `left` is the state whose block the last turn
-    /// has left. None where the worker has none, or no state that would change them.
+    /// Computes the labels from the outermost state, or from `left` if the last turn left that state's block. Returns
+    /// `None` if the worker has no `labels` option or there is no state.
     pub fn labels(
         &self,
         program: &Program,
@@ -41,7 +40,7 @@ impl Worker {
     }
 }
 
-/// What a function has said, as labels.
+/// Validates the result of a `labels` function.
 fn labels_of(said: &Data) -> Result<Labels, ScriptError> {
     let bad = |what: String| Err(ScriptError::new(codes::BAD_LABELS, what));
     let Data::Object(object) = said else {
@@ -77,13 +76,13 @@ fn labels_of(said: &Data) -> Result<Labels, ScriptError> {
 }
 
 impl WorkerDefinition {
-    /// Whether its instances are found by labels.
+    /// Returns whether it has the `labels` option.
     #[must_use]
     pub fn has_labels(&self) -> bool {
         self.labels().is_some()
     }
 
-    /// The function that gives labels by the state.
+    /// Returns its `labels` function.
     pub(crate) fn labels(&self) -> Option<&Data> {
         self.declarations()
             .find_map(|instruction| match instruction {

@@ -1,8 +1,7 @@
-//! The run stage: calls of script functions inside a turn, and what they may ask for.
+//! The run stage: calls from the command interpreter to script functions.
 //!
-//! The control level calls through it; the expression machine runs the functions. It gives them the
-//! time of the input, chance from a seed, and the addresses of the running worker, and turns traps
-//! into errors with a script stack.
+//! This module connects the function interpreter to the turn's time, randomness and addresses, and converts traps to
+//! errors with a script stack.
 
 mod get;
 mod host;
@@ -27,14 +26,13 @@ pub(crate) use host::RunHost;
 pub use labels::Labels;
 pub(crate) use reading::Reading;
 
-/// The functions of a program, called within one turn and metered together.
+/// The function interpreter of one turn. All calls share its limits.
 pub(crate) struct Functions<'a> {
     machine: Machine<'a>,
     host: &'a RunHost<'a>,
 }
 
 impl<'a> Functions<'a> {
-    /// Nothing used yet.
     #[inline(always)]
     pub(crate) fn new(
         program: &'a Program,
@@ -48,24 +46,22 @@ impl<'a> Functions<'a> {
         }
     }
 
-    /// What the machine asks.
     pub(crate) fn host(&self) -> &'a RunHost<'a> {
         self.host
     }
 
-    /// The limits of the turn.
     pub(crate) fn limits(&self) -> &'a Limits {
         self.machine.limits
     }
 
-    /// Counts one instruction of the control level.
+    /// Charges one control instruction.
     pub(crate) fn charge_instruction(&mut self) -> Result<(), ScriptError> {
         self.machine
             .spend(1)
             .map_err(|trap| self.machine.script_error(trap))
     }
 
-    /// Calls a function with arguments that are moved out.
+    /// Calls a function.
     pub(crate) fn call(
         &mut self,
         function: &Value<'a>,
@@ -77,17 +73,17 @@ impl<'a> Functions<'a> {
             .map_err(|trap| self.machine.script_error(trap))
     }
 
-    /// Data of the turn as a value.
+    /// Converts data to a value.
     pub(crate) fn value(&self, data: Data) -> Value<'a> {
         self.machine.value(data)
     }
 
-    /// The function that reads the sources of a reactive function.
+    /// Returns the `get` function for a reactive function.
     pub(crate) fn get(&self) -> Value<'a> {
         Value::Host(host::GET)
     }
 
-    /// Makes data of a value that outlives the turn.
+    /// Converts a value to immutable data.
     pub(crate) fn freeze(
         &mut self,
         value: &Value<'a>,
@@ -98,21 +94,19 @@ impl<'a> Functions<'a> {
             .map_err(|trap| self.machine.script_error(trap))
     }
 
-    /// Counts memory that a message takes when it is sent: the same value again and again takes it each time.
+    /// Charges memory for an outgoing message. A value that is sent repeatedly is charged each time.
     pub(crate) fn charge_bytes(&mut self, bytes: u32) -> Result<(), ScriptError> {
         self.machine
             .charge(bytes as usize)
             .map_err(|trap| self.machine.script_error(trap))
     }
 
-    /// A new array of the turn.
     pub(crate) fn new_array(&mut self, items: Vec<Value<'a>>) -> Result<Value<'a>, ScriptError> {
         self.machine
             .new_array(items)
             .map_err(|trap| self.machine.script_error(trap))
     }
 
-    /// A new object of the turn.
     pub(crate) fn new_object(
         &mut self,
         properties: PropertyTable<Value<'a>>,
@@ -122,12 +116,12 @@ impl<'a> Functions<'a> {
             .map_err(|trap| self.machine.script_error(trap))
     }
 
-    /// A value of the turn in an error message.
+    /// Describes a value for an error message.
     pub(crate) fn describe(&self, value: &Value<'a>) -> String {
         self.machine.describe(value)
     }
 
-    /// What was used, and what was written to the console.
+    /// Returns the resources used and the console output.
     pub(crate) fn finish(&mut self) -> (Used, Vec<String>) {
         let used = self.machine.used();
         let used = Used {
@@ -138,7 +132,7 @@ impl<'a> Functions<'a> {
     }
 }
 
-/// Calls a function of a script without time and chance, outside any turn.
+/// Calls a script function outside a turn, without time or randomness.
 pub(crate) fn compute(
     program: &Program,
     function: &Data,
@@ -166,7 +160,7 @@ fn compute_in(
     value.map_err(|trap| machine.script_error(trap))
 }
 
-/// What a state begins with; none where its initialiser needs what only a running worker has, or fails.
+/// Returns the initial value of a state, or `None` if its initialiser fails or needs a running instance.
 pub(crate) fn initial_state(
     program: &Program,
     worker: &WorkerDefinition,

@@ -1,4 +1,5 @@
-//! Functions of a worker's options, called outside any turn: without time and chance, so that whoever asks hears the same.
+//! Evaluates the functions in a worker's options outside a turn. They have no time or randomness, so every caller gets
+//! the same result.
 
 use super::compute;
 use crate::codes;
@@ -14,7 +15,7 @@ use crate::text::Text;
 use crate::worker::key_text;
 
 impl Program {
-    /// The key of the instance that takes a message, for a worker with `key`.
+    /// Returns the key of the instance that receives a message, using the worker's `key` function.
     pub fn key_of(
         &self,
         worker: &str,
@@ -35,8 +36,8 @@ impl Program {
         key_text(&key)
     }
 
-    /// Whether a worker is not restarted after this error, as its `restart` says with `unless`. One that fails itself
-    /// says nothing.
+    /// Returns whether the `unless` predicate of `restart` forbids a restart after an error. Returns false if the
+    /// predicate fails.
     pub fn gives_up(&self, worker: &str, error: &ScriptError, limits: &Limits) -> bool {
         let Some(definition) = self.worker(worker) else {
             return false;
@@ -52,14 +53,13 @@ impl Program {
         said.is_ok_and(|said| is_truthy(&Value::of(&said)))
     }
 
-    /// The names under which others may look at the state of a worker, in the order of the script.
+    /// Returns the names of a worker's queries in declaration order.
     pub fn queries(&self, worker: &str) -> Vec<String> {
         let queries = self.worker(worker).into_iter().flat_map(queries);
         queries.map(|(name, _)| name.to_string_lossy()).collect()
     }
 
-    /// What the function of a query gives for a state and what the asker hands over; none where the worker has no such
-    /// query.
+    /// Runs a query on a state with the given arguments. Returns `None` if the worker has no such query.
     pub fn query(
         &self,
         (worker, name): (&str, &str),
@@ -73,7 +73,7 @@ impl Program {
         arguments.extend_from_slice(asked);
         let run = |purpose| compute(self, function, &arguments, purpose, limits);
         Some(match run(Purpose::Message) {
-            // A look that finds nothing has an answer too.
+            // `undefined` is not a valid message, so a query that finds nothing returns `null`.
             Err(error) if error.code == codes::NOT_A_MESSAGE.code => match run(Purpose::State) {
                 Ok(Data::Undefined) => Ok(Data::Null),
                 _ => Err(error),
@@ -84,13 +84,13 @@ impl Program {
 }
 
 impl WorkerDefinition {
-    /// What stands before the commands.
+    /// Iterates over the declarations that precede the commands.
     pub(super) fn declarations(&self) -> impl Iterator<Item = &Instruction> {
         let instructions = self.code.instructions.iter();
         instructions.take_while(|instruction| instruction.is_declaration())
     }
 
-    /// What a run is configured with that was started without anything.
+    /// Returns the `config` of a run that was started without one.
     pub(crate) fn usual_config(&self) -> Data {
         let config = self
             .declarations()
@@ -101,7 +101,7 @@ impl WorkerDefinition {
         config.cloned().unwrap_or_default()
     }
 
-    /// An operand that is known before the worker runs.
+    /// Returns an operand if it is a constant.
     pub(super) fn constant(&self, index: OperandIndex) -> Option<&Data> {
         match self.code.operands.get(index.0 as usize) {
             Some(Operand::Value(value)) => Some(value),
@@ -110,7 +110,7 @@ impl WorkerDefinition {
     }
 }
 
-/// The queries of a worker: names with functions.
+/// Iterates over the names and functions of a worker's queries.
 fn queries(worker: &WorkerDefinition) -> impl Iterator<Item = (&Text, &Data)> {
     worker
         .declarations()

@@ -1,6 +1,4 @@
-//! What is known of the sources of a reactive function while it runs, and the functions that make sources.
-//!
-//! Before: `control/react`, and calls by scripts. After: `get`, which reads what is known, and says what was read.
+//! Tracks which sources a reactive function reads, and implements the functions that create sources at the run stage.
 
 use std::collections::BTreeMap;
 
@@ -13,20 +11,19 @@ use crate::reactive::{
 };
 use crate::text::Text;
 
-/// The sources of one run of a reactive function.
+/// The sources during one evaluation of a reactive function.
 #[derive(Debug, Default)]
 pub(crate) struct Reading {
-    /// Places of the known sources, by their encoding.
+    /// The index of each stored source, by its encoding.
     places: BTreeMap<Vec<u8>, usize>,
     said: Vec<Option<Said>>,
-    /// Which of them were read.
+    /// Whether each source was read.
     pub(crate) read: Vec<bool>,
-    /// The source at which it stopped, because nothing is known of it.
+    /// The source without a value at which the evaluation stopped.
     pub(crate) missing: Option<Data>,
 }
 
 impl Reading {
-    /// Nothing read yet.
     pub(crate) fn of(knowledge: &Knowledge) -> Reading {
         let known = knowledge.sources.iter();
         let places = known
@@ -57,7 +54,7 @@ impl Reading {
     }
 }
 
-/// `stateOf(address, name)` of a running worker.
+/// Implements `stateOf(address, name)`.
 pub(super) fn state_of<'p>(
     machine: &mut Machine<'p>,
     arguments: &[Value<'p>],
@@ -72,7 +69,7 @@ pub(super) fn state_of<'p>(
     state_source(machine, of, name)
 }
 
-/// `effect(Service, request)` of a running worker.
+/// Implements `effect(Service, request)`.
 pub(super) fn effect<'p>(
     machine: &mut Machine<'p>,
     arguments: &[Value<'p>],
@@ -82,7 +79,7 @@ pub(super) fn effect<'p>(
     effect_source(machine, of, request)
 }
 
-/// `clock(ms)` of a running worker.
+/// Implements `clock(ms)`.
 pub(super) fn clock<'p>(
     machine: &mut Machine<'p>,
     arguments: &[Value<'p>],
@@ -99,7 +96,7 @@ pub(super) fn clock<'p>(
     }
 }
 
-/// What a call of a reactive function is: a source.
+/// Returns the source for a call to a reactive function.
 pub(super) fn result_of<'p>(
     machine: &mut Machine<'p>,
     of: &Address,
