@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::codes::{self, CANCELLED, ErrorCode};
 use crate::data::{Data, FunctionIndex};
+use crate::legacy_messages::{Corruption, revised};
 use crate::limits::{Limit, Limits};
 use crate::source::diagnostic::Diagnostic;
 use crate::source::{Sources, Span};
@@ -82,10 +83,6 @@ impl Trap {
         })
     }
 
-    pub fn limit(code: ErrorCode, limit: Limit, limits: &Limits) -> Trap {
-        Trap::fatal(code, limit.message(limits))
-    }
-
     /// Returns the trap for a build-stage error.
     pub fn refused(diagnostic: Diagnostic) -> Trap {
         Trap::new(TrapKind::Refused(Box::new(diagnostic)))
@@ -112,7 +109,7 @@ impl ScriptError {
     }
 
     /// Returns the error for a limit that the command interpreter enforces.
-    pub(crate) fn limit(limit: Limit, limits: &Limits) -> ScriptError {
+    pub(crate) fn limit(limit: Limit, limits: &Limits, semantics: u32) -> ScriptError {
         let code = match limit {
             Limit::StateBytes => codes::LIMIT_STATE,
             Limit::MessageBytes => codes::LIMIT_MESSAGE,
@@ -121,26 +118,37 @@ impl ScriptError {
             Limit::ValueDepth => codes::LIMIT_VALUE_DEPTH,
             _ => codes::LIMIT_VALUE_SIZE,
         };
-        ScriptError::new(code, limit.message(limits))
+        ScriptError::new(code, limit.message_for(limits, semantics))
     }
 
     /// Returns the error for a value that is not a valid instance key.
-    pub(crate) fn bad_key(got: &str) -> ScriptError {
-        let what = format!("a key has to be a string that is not empty or an integer, got {got}");
-        ScriptError::new(codes::BAD_KEY, what)
+    pub(crate) fn bad_key(found: &str, semantics: u32) -> ScriptError {
+        let message = revised!(
+            semantics,
+            bad_key(found),
+            "a key must be a non-empty string or an integer, got {found}"
+        );
+        ScriptError::new(codes::BAD_KEY, message)
     }
 
     /// Returns the error for a run that is inconsistent with its program, due to a bug or a corrupt store.
-    pub(crate) fn corrupt(what: &str) -> ScriptError {
-        ScriptError::new(
-            codes::CORRUPT_WORKER,
-            format!("the worker does not fit its program: {what}"),
-        )
+    pub(crate) fn corrupt(corruption: Corruption, semantics: u32) -> ScriptError {
+        let message = revised!(
+            semantics,
+            corrupt(corruption.legacy_text()),
+            "the stored run does not match its program: {corruption:?}"
+        );
+        ScriptError::new(codes::CORRUPT_WORKER, message)
     }
 
     /// Returns the error for an input to a run that has ended.
-    pub(crate) fn ended() -> ScriptError {
-        ScriptError::new(codes::ENDED, "the run has ended: it takes no more inputs")
+    pub(crate) fn ended(semantics: u32) -> ScriptError {
+        let message = revised!(
+            semantics,
+            ended(),
+            "the run has ended and accepts no more input"
+        );
+        ScriptError::new(codes::ENDED, message)
     }
 
     /// Returns the error with which a cancelled run ends.
@@ -154,19 +162,23 @@ impl ScriptError {
     }
 
     /// Returns the error for an input before `Start`.
-    pub(crate) fn not_started() -> ScriptError {
-        ScriptError::new(
-            codes::NOT_STARTED,
-            "the run has not started: its first input is `Start`",
-        )
+    pub(crate) fn not_started(semantics: u32) -> ScriptError {
+        let message = revised!(
+            semantics,
+            not_started(),
+            "the run has not started; its first input must be `Start`"
+        );
+        ScriptError::new(codes::NOT_STARTED, message)
     }
 
     /// Returns the error for a message to a run that is not waiting for one.
-    pub(crate) fn keeps_messages() -> ScriptError {
-        ScriptError::new(
-            codes::NOT_LISTENING,
-            "the worker is in a delay or call: the mailbox keeps messages until it is over",
-        )
+    pub(crate) fn keeps_messages(semantics: u32) -> ScriptError {
+        let message = revised!(
+            semantics,
+            not_listening(),
+            "the run is in a delay or call; messages stay in the mailbox until it ends"
+        );
+        ScriptError::new(codes::NOT_LISTENING, message)
     }
 
     /// Returns the value that a handler receives: the thrown value, or else an object with `message` and `code`.

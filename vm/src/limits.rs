@@ -5,6 +5,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::{legacy_messages, semantics};
+
 macro_rules! limits {
     (
         $(#[$struct_doc:meta])*
@@ -43,7 +45,7 @@ macro_rules! limits {
                 match self { $( $kind::$variant => concat!($prefix, ".", stringify!($field)), )* }
             }
 
-            /// Returns a description of the quantity that it limits.
+            /// Returns a description of the quantity that it limits. It appears in stored errors, so it must not change.
             pub fn unit(self) -> &'static str { match self { $( $kind::$variant => $unit, )* } }
 
             /// Returns its value in `limits`.
@@ -57,8 +59,8 @@ macro_rules! limits {
             /// Returns the error message for exceeding it.
             pub fn message(self, limits: &$struct) -> String {
                 format!(
-                    "more than {} {} (limit `{}`, setting `{}`)",
-                    self.of(limits), self.unit(), self.name(), self.setting()
+                    "limit exceeded: more than {} {} (setting `{}`)",
+                    self.of(limits), self.unit(), self.setting()
                 )
             }
         }
@@ -92,6 +94,14 @@ pub enum SettingError {
 }
 
 impl Limit {
+    /// Returns the error message for exceeding it under a semantics version.
+    pub(crate) fn message_for(self, limits: &Limits, semantics: u32) -> String {
+        match semantics::uses_revised_messages(semantics) {
+            true => self.message(limits),
+            false => legacy_messages::limit(self.of(limits), self.unit(), self.name()),
+        }
+    }
+
     /// Returns the largest allowed value. Limits that protect an encoding or the native stack cannot be raised.
     #[must_use]
     pub fn most(self) -> u64 {
@@ -212,7 +222,7 @@ mod tests {
         };
         assert_eq!(
             Limit::TurnSends.message(&limits),
-            "more than 3 messages, spawns and kills in one turn (limit `turn_sends`, setting `limits.turn_sends`)"
+            "limit exceeded: more than 3 messages, spawns and kills in one turn (setting `limits.turn_sends`)"
         );
         assert_eq!(BuildLimit::Commands.setting(), "build.commands");
     }

@@ -32,6 +32,7 @@ use crate::machine::Machine;
 use crate::machine::host::Host;
 use crate::machine::memory::Memory;
 use crate::machine::natives::{Family, Natives};
+use crate::semantics;
 
 /// All families of built-ins. Add new modules here.
 static FAMILIES: &[&[&Family]] = &[
@@ -68,6 +69,6 @@ impl<'p> Machine<'p> {
         limits: &'p Limits,
         memory: &'p Memory,
     ) -> Machine<'p> {
-        Machine::with(&NATIVES, code, host, limits, memory)
+        Machine::with(&NATIVES, code, host, limits, memory, semantics::LATEST)
     }
 }

@@ -80,11 +80,7 @@ impl<'p> Machine<'p> {
     #[inline(always)]
     pub(super) fn enter_native(&mut self) -> Result<(), Trap> {
         if self.native_depth >= self.limits.native_depth {
-            return Err(Trap::limit(
-                codes::LIMIT_CALL_DEPTH,
-                Limit::NativeDepth,
-                self.limits,
-            ));
+            return Err(self.limit_exceeded(codes::LIMIT_CALL_DEPTH, Limit::NativeDepth));
         }
         self.native_depth += 1;
         Ok(())

@@ -4,11 +4,13 @@
 
 use super::Machine;
 use crate::bytecode::Code;
-use crate::codes;
+use crate::codes::{self, ErrorCode};
 use crate::data::value::Value;
 use crate::data::{Data, ErrorKind, PropertyTable};
 use crate::error::{Places, ScriptError, StackFrame, Trap, TrapKind};
 use crate::heap::{HeapObject, ObjectKind};
+use crate::legacy_messages::revised;
+use crate::limits::Limit;
 use crate::machine::freeze::Purpose;
 use crate::text::Text;
 
@@ -43,6 +45,11 @@ impl<'p> Machine<'p> {
         trap
     }
 
+    #[cold]
+    pub(super) fn limit_exceeded(&self, code: ErrorCode, limit: Limit) -> Trap {
+        Trap::fatal(code, limit.message_for(self.limits, self.semantics))
+    }
+
     pub(super) fn not_a_function(&mut self, value: &Value<'p>, method: Option<&Text>) -> Trap {
         let what = match method {
             Some(name) if value.is_nullish() => {
@@ -67,12 +74,9 @@ impl<'p> Machine<'p> {
         match value {
             Value::Undefined => "undefined".into(),
             Value::Text(text) => {
-                let shown = text.slice(0, 40);
-                if shown.len() < text.len() {
-                    format!("the text '{shown}…'")
-                } else {
-                    format!("the text '{shown}'")
-                }
+                let ellipsis = if text.len() > 40 { "…" } else { "" };
+                let shown = format!("{}{ellipsis}", text.slice(0, 40));
+                revised!(self.semantics, string_value(shown), "the string '{shown}'")
             }
             Value::Null => "null".into(),
             Value::Boolean(boolean) => boolean.get().to_string(),

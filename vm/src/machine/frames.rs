@@ -210,7 +210,7 @@ impl<'p> Machine<'p> {
 
     #[cold]
     fn too_many_calls(&self) -> Trap {
-        Trap::limit(codes::LIMIT_CALL_DEPTH, Limit::CallDepth, self.limits)
+        self.limit_exceeded(codes::LIMIT_CALL_DEPTH, Limit::CallDepth)
     }
 
     /// Collects the arguments of a rest parameter into an array.

@@ -7,7 +7,9 @@ use crate::codes;
 use crate::data::value::{HostRef, Value};
 use crate::data::{Address, Data, Symbolic};
 use crate::error::Trap;
+use crate::legacy_messages::revised;
 use crate::machine::Machine;
+use crate::semantics;
 use crate::text::Text;
 
 /// An invalid use of a build-stage value, such as a command or a ref.
@@ -114,17 +116,36 @@ pub struct NoHost;
 
 impl<'p> Host<'p> for NoHost {
     fn now_ms(&self) -> Result<f64, Trap> {
-        Err(Trap::fatal(
-            codes::STAGE,
-            "there is no time here: the result must depend on the message alone",
-        ))
+        PureHost(semantics::LATEST).now_ms()
     }
 
     fn random_bits(&self) -> Result<u64, Trap> {
-        Err(Trap::fatal(
-            codes::STAGE,
-            "there is no chance here: the result must depend on the message alone",
-        ))
+        PureHost(semantics::LATEST).random_bits()
+    }
+
+    fn print(&self, _: String) {}
+}
+
+/// The host for functions that run outside a turn, such as `key`, under a semantics version.
+pub(crate) struct PureHost(pub(crate) u32);
+
+impl<'p> Host<'p> for PureHost {
+    fn now_ms(&self) -> Result<f64, Trap> {
+        let message = revised!(
+            self.0,
+            no_time(),
+            "the current time is not available here; the result must depend only on the arguments"
+        );
+        Err(Trap::fatal(codes::STAGE, message))
+    }
+
+    fn random_bits(&self) -> Result<u64, Trap> {
+        let message = revised!(
+            self.0,
+            no_randomness(),
+            "randomness is not available here; the result must depend only on the arguments"
+        );
+        Err(Trap::fatal(codes::STAGE, message))
     }
 
     fn print(&self, _: String) {}

@@ -64,6 +64,8 @@ pub struct Machine<'p> {
     pub host: &'p dyn Host<'p>,
     /// The resource limits.
     pub limits: &'p Limits,
+    /// The semantics version, which selects the wording of errors.
+    pub(crate) semantics: u32,
     /// The arena that values borrow from.
     memory: &'p Memory,
     /// The emptied box in which the buffers return to `memory`.
@@ -106,6 +108,7 @@ impl<'p> Machine<'p> {
         host: &'p dyn Host<'p>,
         limits: &'p Limits,
         memory: &'p Memory,
+        semantics: u32,
     ) -> Machine<'p> {
         let mut room = memory.take_room();
         let (heap, scratch, calls) = match &mut room {
@@ -122,6 +125,7 @@ impl<'p> Machine<'p> {
             code,
             host,
             limits,
+            semantics,
             memory,
             heap,
             meter: meter::Meter::new(limits),
@@ -161,11 +165,7 @@ impl<'p> Machine<'p> {
 
     #[cold]
     fn out_of_instructions(&self) -> Trap {
-        Trap::limit(
-            codes::LIMIT_INSTRUCTIONS,
-            Limit::TurnInstructions,
-            self.limits,
-        )
+        self.limit_exceeded(codes::LIMIT_INSTRUCTIONS, Limit::TurnInstructions)
     }
 
     /// Charges memory before it is allocated. Traps if the limit is exceeded.
@@ -173,11 +173,7 @@ impl<'p> Machine<'p> {
     pub fn charge(&mut self, bytes: usize) -> Result<(), Trap> {
         self.allocated_bytes = self.allocated_bytes.saturating_add(bytes as u64);
         if self.allocated_bytes > self.limits.turn_allocated_bytes {
-            return Err(Trap::limit(
-                codes::LIMIT_MEMORY,
-                Limit::TurnAllocatedBytes,
-                self.limits,
-            ));
+            return Err(self.limit_exceeded(codes::LIMIT_MEMORY, Limit::TurnAllocatedBytes));
         }
         Ok(())
     }

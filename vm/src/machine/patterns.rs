@@ -80,10 +80,8 @@ impl<'p> Machine<'p> {
         self.regex_steps += before.steps - budget.steps;
         self.allocated_bytes += before.bytes - budget.bytes;
         found.map_err(|exhausted| match exhausted {
-            Exhausted::Steps => Trap::limit(codes::LIMIT_REGEX, Limit::TurnRegexSteps, self.limits),
-            Exhausted::Bytes => {
-                Trap::limit(codes::LIMIT_MEMORY, Limit::TurnAllocatedBytes, self.limits)
-            }
+            Exhausted::Steps => self.limit_exceeded(codes::LIMIT_REGEX, Limit::TurnRegexSteps),
+            Exhausted::Bytes => self.limit_exceeded(codes::LIMIT_MEMORY, Limit::TurnAllocatedBytes),
         })
     }
 }

@@ -13,6 +13,7 @@ use crate::data::Data;
 use crate::data::value::{NativeIndex, Value};
 use crate::error::Trap;
 use crate::heap::{Heap, ObjectKind};
+use crate::legacy_messages::revised;
 use crate::machine::host::Misuse;
 use crate::text::Text;
 
@@ -212,7 +213,12 @@ impl<'p> Machine<'p> {
     fn require_object(&mut self) -> Result<(), Trap> {
         if self.top().is_nullish() {
             let value = self.describe(&self.top());
-            return Err(self.type_error(format!("cannot take {value} apart: it has no properties")));
+            let message = revised!(
+                self.semantics,
+                destructure(value),
+                "cannot destructure {value}: it has no properties"
+            );
+            return Err(self.type_error(message));
         }
         Ok(())
     }

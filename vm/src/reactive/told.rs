@@ -8,6 +8,8 @@ use serde::{Deserialize, Serialize};
 use crate::codes::ErrorCode;
 use crate::data::{Data, ErrorKind, PropertyTable};
 use crate::error::ScriptError;
+use crate::legacy_messages::revised;
+use crate::semantics;
 
 /// The current value of a source.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -38,6 +40,11 @@ impl Told {
 
     /// Encodes the update.
     pub fn to_data(&self) -> Data {
+        self.to_data_for(semantics::LATEST)
+    }
+
+    /// Encodes the update under a given semantics version.
+    pub(crate) fn to_data_for(&self, semantics: u32) -> Data {
         let mut properties = Vec::with_capacity(2);
         match &self.said {
             Some(Said::Value(value)) => properties.push(("value", value.clone())),
@@ -54,7 +61,12 @@ impl Told {
         // Wrapping adds a level, which can exceed the depth limit.
         told.unwrap_or_else(|_| {
             let code = crate::codes::LIMIT_VALUE_DEPTH;
-            told_error(code.code, "the value nests too deep to be told")
+            let message = revised!(
+                semantics,
+                update_too_deep(),
+                "the value is nested too deeply to be sent to subscribers"
+            );
+            told_error(code.code, &message)
         })
     }
 

@@ -33,7 +33,9 @@ const WITH_EXTENSION: u8 = 5;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotError {
     /// It has an unsupported format version.
-    #[error("the snapshot has format {found}, this version reads format {SNAPSHOT_VERSION}")]
+    #[error(
+        "unsupported snapshot format {found}; this version reads formats {SNAPSHOT_VERSION} to {WITH_EXTENSION}"
+    )]
     Version {
         /// The version found.
         found: u8,

@@ -11,6 +11,7 @@ use crate::codes::CANCELLED;
 use crate::commands::options::RestartPolicy;
 use crate::data::{Address, Data};
 use crate::error::ScriptError;
+use crate::legacy_messages::Corruption;
 use crate::limits::Limits;
 use crate::program::Program;
 #[cfg(doc)]
@@ -333,7 +334,7 @@ pub(crate) fn turn_by(
     run_all: impl FnOnce(&mut control::Run<'_>) -> Result<End, ScriptError>,
 ) -> Turn {
     let Some(definition) = program.definition(worker.definition) else {
-        let error = ScriptError::corrupt("its definition is not there");
+        let error = ScriptError::corrupt(Corruption::MissingDefinition, context.semantics);
         return without_effects(Outcome::Trapped { error }, Used::default());
     };
     let host = RunHost::new(worker, context);

@@ -2,9 +2,15 @@
 
 use crate::data::{Data, describe};
 use crate::error::ScriptError;
+use crate::semantics;
 
 /// Converts a non-empty string or a safe integer to an instance key.
 pub fn key_text(value: &Data) -> Result<String, ScriptError> {
+    key_text_for(value, semantics::LATEST)
+}
+
+/// Like [`key_text`], under a given semantics version.
+pub(crate) fn key_text_for(value: &Data, semantics: u32) -> Result<String, ScriptError> {
     match value {
         Data::Text(text) if !text.is_empty() => return Ok(text.to_string()),
         Data::Number(number)
@@ -14,7 +20,7 @@ pub fn key_text(value: &Data) -> Result<String, ScriptError> {
         }
         _ => {}
     }
-    Err(ScriptError::bad_key(&describe(value)))
+    Err(ScriptError::bad_key(&describe(value), semantics))
 }
 
 const CHILD_KEY_PREFIX: char = '~';

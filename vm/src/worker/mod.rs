@@ -29,8 +29,8 @@ pub use calls::{
     CallId, GATE_PREFIX, Intent, OUTBOX_PREFIX, StepKey, Target, Terms, may_pass, outbox_of,
 };
 pub(crate) use calls::{gate_of, is_outbox_of};
-pub(crate) use key::child_key;
 pub use key::key_text;
+pub(crate) use key::{child_key, key_text_for};
 pub(crate) use renewals::{Renewals, Scope};
 pub(crate) use undos::Undo;
 pub(crate) use unresolved::Site;
@@ -607,12 +607,12 @@ impl Worker {
     }
 
     /// Returns the encoded update for the subscribers of a part. A state that is not open is `undefined`.
-    pub fn told(&self, program: &Program, part: &Part, limits: &Limits) -> Data {
+    pub fn told(&self, program: &Program, part: &Part, limits: &Limits, semantics: u32) -> Data {
         let wait = self.branches.first().map(|branch| &branch.wait);
         match (part, wait) {
-            (Part::Result, Some(Wait::Sources(knowledge))) => {
-                knowledge.told(&self.identity.address).to_data()
-            }
+            (Part::Result, Some(Wait::Sources(knowledge))) => knowledge
+                .told(&self.identity.address)
+                .to_data_for(semantics),
             (Part::Result, _) if self.is_reactive(program) => {
                 let what = format!("the reactive function {} has ended", self.identity.address);
                 told_error(codes::ENDED.code, &what)
@@ -629,10 +629,10 @@ impl Worker {
                 let found = named.into_iter().find(|(known, _)| known == name);
                 let value = found.map(|(_, value)| value).unwrap_or_default();
                 if u64::from(value.shape().byte_count) > limits.message_bytes {
-                    let what = Limit::MessageBytes.message(limits);
+                    let what = Limit::MessageBytes.message_for(limits, semantics);
                     return told_error(codes::LIMIT_MESSAGE.code, &what);
                 }
-                Told::value(value).to_data()
+                Told::value(value).to_data_for(semantics)
             }
         }
     }

@@ -15,6 +15,7 @@ use crate::data::Data;
 use crate::data::value::Value;
 use crate::error::Trap;
 use crate::heap::ObjectKind;
+use crate::legacy_messages::revised;
 use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::text::Text;
@@ -91,8 +92,13 @@ fn from<'p>(
         machine.require_function(map)?;
     }
     if source.is_nullish() {
-        let what = machine.describe(source);
-        return Err(machine.type_error(format!("`Array.from` cannot take items from {what}")));
+        let found = machine.describe(source);
+        let message = revised!(
+            machine.semantics,
+            array_from(found),
+            "`Array.from` needs an iterable or array-like value, not {found}"
+        );
+        return Err(machine.type_error(message));
     }
     if !is_iterable(machine, source) {
         return from_array_like(machine, source, map);

@@ -31,13 +31,13 @@ pub(super) fn parse<'p>(
 }
 
 fn read<'p>(machine: &mut Machine<'p>, text: &str) -> Result<Value<'p>, Trap> {
-    let (limits, mark) = (machine.limits, machine.heap.mark());
+    let (limits, semantics, mark) = (machine.limits, machine.semantics, machine.heap.mark());
     let mut made = Made {
         machine,
         instructions: 0,
         bytes: 0,
     };
-    let read = read_json(text, limits, &mut made);
+    let read = read_json(text, limits, &mut made, semantics);
     let (instructions, bytes) = (made.instructions, made.bytes);
     match read {
         Ok(value) => {

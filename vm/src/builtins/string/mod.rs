@@ -10,6 +10,7 @@ mod searching;
 use super::support::{argument, natives};
 use crate::data::value::Value;
 use crate::error::Trap;
+use crate::legacy_messages::revised;
 use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::text::Text;
@@ -45,8 +46,13 @@ pub(super) fn receiver_text<'p>(
         return Ok(text);
     }
     if receiver.is_nullish() {
-        let what = machine.describe(receiver);
-        return Err(machine.type_error(format!("`{method}` needs a text, not {what}")));
+        let found = machine.describe(receiver);
+        let message = revised!(
+            machine.semantics,
+            string_receiver(method, found),
+            "`{method}` needs a string, not {found}"
+        );
+        return Err(machine.type_error(message));
     }
     let text = machine.to_text(receiver)?;
     Ok(machine.keep_text(text))
@@ -117,7 +123,14 @@ fn to_string<'p>(
 ) -> Result<Value<'p>, Trap> {
     match receiver.as_text() {
         Some(text) => Ok(machine.text(text.clone())),
-        None => Err(machine.type_error("`toString` of a text needs a text")),
+        None => {
+            let message = revised!(
+                machine.semantics,
+                string_to_string(),
+                "`String.prototype.toString` needs a string"
+            );
+            Err(machine.type_error(message))
+        }
     }
 }
 

@@ -6,6 +6,7 @@ use crate::builtins::regexp::expression_of;
 use crate::builtins::support::{argument, natives};
 use crate::data::value::Value;
 use crate::error::Trap;
+use crate::legacy_messages::revised;
 use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::text::{Text, Units};
@@ -95,9 +96,12 @@ fn refuse_expression<'p>(
     if expression_of(machine, argument(arguments, 0)).is_none() {
         return Ok(());
     }
-    Err(machine.type_error(format!(
-        "`{method}` takes a text, not a regular expression: write `re.test(text)`"
-    )))
+    let message = revised!(
+        machine.semantics,
+        regexp_argument(method),
+        "`{method}` needs a string, not a regular expression; use `re.test(text)`"
+    );
+    Err(machine.type_error(message))
 }
 
 /// Returns the search string and the clamped start position.

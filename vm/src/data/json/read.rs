@@ -7,7 +7,9 @@ use std::ops::Range;
 use super::JsonError;
 use super::{is_exact, is_written_as};
 use crate::data::{Address, Data, PropertyTable};
+use crate::legacy_messages::revised;
 use crate::limits::Limits;
+use crate::semantics;
 use crate::text::Text;
 
 /// Integers with up to this many digits are exact as doubles.
@@ -73,7 +75,7 @@ impl Make for MakeData {
 ///
 /// Fails if the input is invalid, nested too deeply or too large.
 pub fn parse_json(text: &str, limits: &Limits, addresses: bool) -> Result<Data, JsonError> {
-    read_json(text, limits, MakeData { addresses })
+    Reader::new(text, limits, MakeData { addresses }).only_value()
 }
 
 /// Parses JSON from a third party that cannot correct it: a service, a webhook or a publisher. An integer that would be
@@ -93,8 +95,11 @@ pub(crate) fn read_json<M: Make>(
     text: &str,
     limits: &Limits,
     make: M,
+    semantics: u32,
 ) -> Result<M::Value, JsonError> {
-    Reader::new(text, limits, make).only_value()
+    let mut reader = Reader::new(text, limits, make);
+    reader.semantics = semantics;
+    reader.only_value()
 }
 
 pub(super) struct Reader<'a, M> {
@@ -108,6 +113,7 @@ pub(super) struct Reader<'a, M> {
     pub(super) rounded: Option<Range<usize>>,
     /// Whether such integers become strings.
     keeps_digits: bool,
+    semantics: u32,
 }
 
 impl<'a, M: Make> Reader<'a, M> {
@@ -121,6 +127,7 @@ impl<'a, M: Make> Reader<'a, M> {
             size: 0,
             rounded: None,
             keeps_digits: false,
+            semantics: semantics::LATEST,
         }
     }
 
@@ -129,7 +136,12 @@ impl<'a, M: Make> Reader<'a, M> {
         let value = self.value(0)?;
         self.skip_space();
         if self.at < self.bytes.len() {
-            return Err(self.error("unexpected text behind the value"));
+            let message = revised!(
+                self.semantics,
+                json_trailing(),
+                "unexpected text after the value"
+            );
+            return Err(self.error(message));
         }
         Ok(value)
     }

@@ -13,6 +13,7 @@ use crate::codes;
 use crate::data::value::{CellId, ClosureId, Value};
 use crate::data::{Capture, Data, FunctionIndex};
 use crate::error::Trap;
+use crate::legacy_messages::revised;
 use crate::machine::Machine;
 use crate::source::Span;
 use crate::source::diagnostic::Diagnostic;
@@ -158,7 +159,11 @@ impl<'p> Machine<'p> {
                 .iter()
                 .find(|(capture, _)| outer.contains(capture))
             {
-                let message = "a function that runs later assigns a variable of the build stage";
+                let message = revised!(
+                    self.semantics,
+                    capture_assigned(),
+                    "a run-time function assigns to a variable captured from the build stage"
+                );
                 let diagnostic = Diagnostic::error(codes::CAPTURE_ASSIGNED, *span, message)
                     .with_note("captured variables keep the values that they had at deployment")
                     .with_hint("store changing values in state: `withState(() => …, handle => …)`");

@@ -15,6 +15,7 @@ use crate::data::value::{ArrayId, ObjectId, Value};
 use crate::data::{Data, ObjectData, PropertyTable, is_normal};
 use crate::error::Trap;
 use crate::heap::{KeyedEntries, ObjectKind};
+use crate::legacy_messages::revised;
 use crate::limits::Limit;
 use crate::machine::Machine;
 use crate::machine::host::Misuse;
@@ -78,18 +79,10 @@ impl<'p> Machine<'p> {
     fn check_shape(&mut self, data: &Data) -> Result<(), Trap> {
         let shape = data.shape();
         if shape.depth > self.limits.value_depth {
-            return Err(Trap::limit(
-                codes::LIMIT_VALUE_DEPTH,
-                Limit::ValueDepth,
-                self.limits,
-            ));
+            return Err(self.limit_exceeded(codes::LIMIT_VALUE_DEPTH, Limit::ValueDepth));
         }
         if shape.byte_count > self.limits.value_bytes {
-            return Err(Trap::limit(
-                codes::LIMIT_VALUE_SIZE,
-                Limit::ValueBytes,
-                self.limits,
-            ));
+            return Err(self.limit_exceeded(codes::LIMIT_VALUE_SIZE, Limit::ValueBytes));
         }
         Ok(())
     }
@@ -128,8 +121,10 @@ impl<'p> Machine<'p> {
             Value::Closure(_) => Err(self.no_function()),
             Value::Native(native) => {
                 let name = self.natives.get(*native).name;
-                let what = format!(
-                    "the built-in `{name}` cannot be kept as a value: wrap it in a function, `value => {name}(value)`"
+                let what = revised!(
+                    self.semantics,
+                    freeze_built_in(name),
+                    "the built-in `{name}` cannot be stored as a value; wrap it in a function: `value => {name}(value)`"
                 );
                 Err(self.cannot_keep(&what))
             }
@@ -138,8 +133,12 @@ impl<'p> Machine<'p> {
                 None => Err(self.host.misuse(self, *host, Misuse::Kept)),
             },
             Value::Iterator(_) | Value::Cell(_) | Value::Uninitialised => {
-                Err(self
-                    .cannot_keep("an iterator cannot be kept: make an array of it, `[...values]`"))
+                let message = revised!(
+                    self.semantics,
+                    freeze_iterator(),
+                    "an iterator cannot be stored or sent; convert it to an array: `[...values]`"
+                );
+                Err(self.cannot_keep(&message))
             }
         }
     }
@@ -337,15 +336,15 @@ impl<'p> Machine<'p> {
         self.charge(48 + count * 16)?;
         freezing.bytes += 32 + 8 * count as u64;
         if freezing.bytes > u64::from(self.limits.value_bytes) {
-            return Err(Trap::limit(
-                codes::LIMIT_VALUE_SIZE,
-                Limit::ValueBytes,
-                self.limits,
-            ));
+            return Err(self.limit_exceeded(codes::LIMIT_VALUE_SIZE, Limit::ValueBytes));
         }
         if freezing.path.contains(&identity) {
-            let what = "the value contains itself: keep a key to look the other part up";
-            return Err(self.cannot_keep(what));
+            let message = revised!(
+                self.semantics,
+                freeze_cycle(),
+                "the value contains a circular reference; replace the reference with a key"
+            );
+            return Err(self.cannot_keep(&message));
         }
         if freezing.path.len() >= usize::from(self.limits.value_depth) {
             return Err(self.too_deep());
@@ -355,11 +354,16 @@ impl<'p> Machine<'p> {
     }
 
     fn too_deep(&self) -> Trap {
-        Trap::limit(codes::LIMIT_VALUE_DEPTH, Limit::ValueDepth, self.limits)
+        self.limit_exceeded(codes::LIMIT_VALUE_DEPTH, Limit::ValueDepth)
     }
 
     fn no_function(&mut self) -> Trap {
-        self.cannot_keep("a function cannot be kept in state or sent: keep the data that it needs, and the function in the script")
+        let message = revised!(
+            self.semantics,
+            freeze_function(),
+            "a function cannot be stored in state or sent; store its data instead, and define the function in the script"
+        );
+        self.cannot_keep(&message)
     }
 
     fn cannot_keep(&mut self, what: &str) -> Trap {

@@ -13,6 +13,7 @@ use crate::commands::instruction::{Instruction, OperandIndex, Retry, Timeout};
 use crate::commands::options::Backoff;
 use crate::data::{Data, ErrorData};
 use crate::error::ScriptError;
+use crate::legacy_messages::revised;
 use crate::worker::{PendingCall, Question, Terms, Wait};
 
 /// A backoff that disables the host's retries, so that every error reaches the run.
@@ -22,7 +23,9 @@ const NEVER: Backoff = Backoff {
     max_ms: u64::MAX,
 };
 
-const TOO_LATE: &str = "no reply came in time";
+fn timeout_message(semantics: u32) -> String {
+    revised!(semantics, reply_timeout(), "timed out waiting for a reply")
+}
 
 impl Run<'_> {
     /// Disables the host's retries if the current call has `unless`.
@@ -117,7 +120,7 @@ impl Run<'_> {
             _ => {
                 self.report_unanswered("timed out");
                 self.withdraw(self.current);
-                return self.time_is_over(timeout.otherwise, TOO_LATE);
+                return self.time_is_over(timeout.otherwise, &timeout_message(self.semantics));
             }
         };
         call.rests = !call.rests;
@@ -130,7 +133,7 @@ impl Run<'_> {
     fn gives_up_in_time(&mut self) -> Result<bool, ScriptError> {
         let at = self.branch().instruction;
         match self.definition.code.retry_unless(at) {
-            Some(unless) => self.is_final(unless, &timed_out(TOO_LATE)),
+            Some(unless) => self.is_final(unless, &timed_out(&timeout_message(self.semantics))),
             None => Ok(false),
         }
     }

@@ -9,6 +9,7 @@ use crate::commands::instruction::{
 };
 use crate::data::Data;
 use crate::error::ScriptError;
+use crate::legacy_messages::Corruption;
 use crate::machine::freeze::Purpose;
 use crate::turn::Effect;
 use crate::turn::functions::compute;
@@ -60,18 +61,23 @@ impl Run<'_> {
         };
         let old = match self.branch().stack.get(state.at) {
             Some(Slot::State(value)) => value.clone(),
-            _ => return Err(ScriptError::corrupt("a state has no value")),
+            _ => return Err(self.corrupt(Corruption::StateWithoutValue)),
         };
         let function = self.definition.code.operands.get(migrate.0 as usize);
         let Some(Operand::Value(function)) = function else {
-            return Err(ScriptError::corrupt(
-                "the `migrate` of a state is no function",
-            ));
+            return Err(self.corrupt(Corruption::MigrateNotAFunction));
         };
         // No time or randomness is available, so a dry run gives the same result.
         let limits = self.functions.limits();
         let arguments = [old, Data::Number(f64::from(version))];
-        let value = compute(self.program, function, &arguments, Purpose::State, limits)?;
+        let value = compute(
+            self.program,
+            function,
+            &arguments,
+            Purpose::State,
+            limits,
+            self.semantics,
+        )?;
         // A function that lacks `return` would erase the state.
         if value == Data::Undefined && arguments[0] != Data::Undefined {
             let what = "`migrate` returned `undefined`; it must return the new state";
@@ -98,7 +104,7 @@ impl Run<'_> {
             .instructions
             .get(definition.start as usize - 1);
         let Some(Instruction::BlockEnterState { initial, .. }) = opener else {
-            return Err(ScriptError::corrupt("a state has no initialiser"));
+            return Err(self.corrupt(Corruption::MissingInitialiser));
         };
         let function = self.function(*initial, "the initialiser of `withState`")?;
         let value = self.call(&function, &[])?;

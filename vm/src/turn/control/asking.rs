@@ -8,6 +8,7 @@ use crate::codes;
 use crate::commands::instruction::{BlockIndex, BlockKind, OperandIndex, Retry, Timeout};
 use crate::data::{Data, ErrorData};
 use crate::error::ScriptError;
+use crate::legacy_messages::revised;
 use crate::turn::Effect;
 use crate::worker::{CallId, Intent, Slot, StepKey, Target, Terms};
 use crate::worker::{OpenCall, number_of, own_key};
@@ -100,7 +101,11 @@ impl Run<'_> {
     ) -> Result<Option<End>, ScriptError> {
         let message = match refusal.properties().get(&"message".into()) {
             Some(Data::Text(text)) => text.to_string_lossy(),
-            _ => "the service refused".to_owned(),
+            _ => revised!(
+                self.semantics,
+                service_failed(),
+                "the service rejected the request"
+            ),
         };
         let value = Data::object(refusal.properties().clone()).unwrap_or_default();
         if let Some(otherwise) = timeout.and_then(|timeout| timeout.otherwise) {

@@ -11,6 +11,7 @@ use crate::commands::instruction::{BlockIndex, BlockKind, OperandIndex};
 use crate::commands::options::RestartPolicy;
 use crate::data::Data;
 use crate::error::ScriptError;
+use crate::legacy_messages::Corruption;
 use crate::machine::is_truthy;
 use crate::turn::Note;
 use crate::worker::{Leaving, Slot, Wait};
@@ -139,7 +140,7 @@ impl Run<'_> {
             Remedy::DropUndo => self.drop_undo(block, &error)?,
             Remedy::GiveUp => {
                 let owner = self.leaves_undone_in(block);
-                let owner = owner.ok_or_else(|| ScriptError::corrupt("no branch is left"))?;
+                let owner = owner.ok_or_else(|| self.corrupt(Corruption::MissingBranch))?;
                 return self.give_up(owner, Leaving::Failure(Some(block), error));
             }
         }
@@ -234,7 +235,7 @@ impl Run<'_> {
     fn failures_in(&self, attempt: BlockIndex) -> Result<u32, ScriptError> {
         match self.slot(self.block(attempt)?.base as usize)? {
             Some(Slot::Attempt { failures }) => Ok(*failures),
-            _ => Err(ScriptError::corrupt("an attempt is not open")),
+            _ => Err(self.corrupt(Corruption::AttemptNotOpen)),
         }
     }
 }

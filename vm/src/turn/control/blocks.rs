@@ -7,6 +7,7 @@ use super::branches::address_in;
 use super::{Flow, Run};
 use crate::commands::instruction::{BlockIndex, OperandIndex};
 use crate::error::ScriptError;
+use crate::legacy_messages::Corruption;
 use crate::machine::is_truthy;
 use crate::worker::{Leaving, Slot};
 
@@ -114,8 +115,7 @@ impl Run<'_> {
         let definition = self.block(block)?;
         let (exit, base) = (definition.exit, definition.base as usize);
         let open = self.owner_of(block);
-        let (owner, depth) =
-            open.ok_or_else(|| ScriptError::corrupt("a block that is not open is left"))?;
+        let (owner, depth) = open.ok_or_else(|| self.corrupt(Corruption::BlockNotOpen))?;
         if owner != self.current {
             self.drop_inside(owner)?;
         }

@@ -9,6 +9,7 @@ use super::{Flow, Run};
 use crate::commands::instruction::BlockIndex;
 use crate::data::Data;
 use crate::error::ScriptError;
+use crate::legacy_messages::Corruption;
 use crate::turn::Effect;
 use crate::worker::{Branch, Slot, Wait};
 
@@ -179,7 +180,7 @@ impl Run<'_> {
                 return Ok((at, inside));
             }
             let parent = self.next.branches[at].parent;
-            let parent = parent.ok_or_else(|| ScriptError::corrupt("a value is not there"))?;
+            let parent = parent.ok_or_else(|| self.corrupt(Corruption::MissingValue))?;
             at = parent as usize;
         }
     }

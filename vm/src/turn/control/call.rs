@@ -5,7 +5,8 @@
 //! ended is dropped and noted in history.
 
 use super::{End, Flow, Run};
-use crate::codes;
+use crate::legacy_messages::Corruption;
+
 use crate::commands::instruction::{Handle, Instruction, OperandIndex, Retry, Timeout};
 use crate::data::{Address, Data};
 use crate::error::ScriptError;
@@ -108,10 +109,7 @@ impl Run<'_> {
                 self.effects.push(Effect::Respond { to, message });
                 return self.advance();
             }
-            _ => {
-                let what = "the message came from outside and has no sender that can be answered";
-                return Err(self.at_command(ScriptError::new(codes::NO_SENDER, what)));
-            }
+            _ => return Err(self.no_sender()),
         };
         self.count_send()?;
         self.effects.push(Effect::Send {
@@ -180,7 +178,7 @@ impl Run<'_> {
         let Some(Instruction::ActorCall { block, timeout, .. }) =
             definition.code.instructions.get(instruction)
         else {
-            return Err(ScriptError::corrupt("it calls where there is no call"));
+            return Err(self.corrupt(Corruption::NotAtCall));
         };
         if let Data::Error(refusal) = &body {
             return self.call_refused(refusal, timeout.as_ref());

@@ -11,6 +11,7 @@ use crate::codes::CANCELLED;
 use crate::commands::options::RestartPolicy;
 use crate::data::{Address, Data};
 use crate::error::ScriptError;
+use crate::legacy_messages::Corruption;
 use crate::turn::Effect;
 use crate::worker::{Leaving, Unresolved, UnresolvedKind, Wait, awaited};
 
@@ -115,7 +116,7 @@ impl Run<'_> {
             Wait::Ending(end) => match *end {
                 Leaving::Complete(result) => Ok(Some(End::Completed(result))),
                 Leaving::Failure(_, error) => Ok(Some(End::Failed(error))),
-                _ => Err(ScriptError::corrupt("a run has postponed what is no end")),
+                _ => Err(self.corrupt(Corruption::InvalidPostponedEnd)),
             },
             _ => Ok(None),
         }

@@ -8,6 +8,7 @@ use crate::codes;
 use crate::commands::instruction::{BlockIndex, Handle, OperandIndex, WorkerIndex};
 use crate::data::{Address, Data, ErrorData};
 use crate::error::ScriptError;
+use crate::legacy_messages::Corruption;
 use crate::turn::Effect;
 use crate::worker::{CallId, Intent, PendingCall, Slot, Target, Wait};
 
@@ -34,7 +35,7 @@ impl Run<'_> {
         (timeout, otherwise): (Option<OperandIndex>, Option<BlockIndex>),
     ) -> Result<Flow, ScriptError> {
         let Some(Slot::Called { child, call, end }) = self.slot(self.slot_of(child)?)? else {
-            return Err(ScriptError::corrupt("a child was not called"));
+            return Err(self.corrupt(Corruption::ChildNotAwaited));
         };
         let number = *call;
         if let Some(end) = end {

@@ -7,6 +7,7 @@ use super::{End, Flow, Run};
 use crate::codes;
 use crate::commands::instruction::{Instruction, OperandIndex};
 use crate::error::ScriptError;
+use crate::legacy_messages::{Corruption, revised};
 use crate::limits::DELAY_MAX_MS;
 use crate::turn::{Effect, Note};
 use crate::worker::Wait;
@@ -34,20 +35,32 @@ impl Run<'_> {
     pub(super) fn milliseconds(
         &mut self,
         milliseconds: OperandIndex,
-        needs: &str,
+        role: &str,
     ) -> Result<u64, ScriptError> {
         let value = self.evaluate(milliseconds)?;
-        let what = match value.as_number() {
+        let message = match value.as_number() {
             Some(number) if number <= 0.0 => return Ok(0),
             Some(number) if number <= DELAY_MAX_MS => return Ok(number.ceil() as u64),
-            Some(number) if number.is_nan() => "its time is NaN".to_owned(),
-            Some(_) => "its time is longer than 100 years".to_owned(),
-            None => format!("its time is {}, not a number", self.describe(&value)),
+            Some(number) if number.is_nan() => revised!(
+                self.semantics,
+                duration_nan(role),
+                "{role} needs a number of milliseconds, got NaN"
+            ),
+            Some(_) => revised!(
+                self.semantics,
+                duration_too_long(role),
+                "{role} cannot be longer than 100 years"
+            ),
+            None => {
+                let found = self.describe(&value);
+                revised!(
+                    self.semantics,
+                    duration_type(role, found),
+                    "{role} needs a number of milliseconds, got {found}"
+                )
+            }
         };
-        Err(self.at_command(ScriptError::new(
-            codes::DELAY_TIME,
-            format!("{needs} needs milliseconds from 0 to 100 years: {what}"),
-        )))
+        Err(self.at_command(ScriptError::new(codes::DELAY_TIME, message)))
     }
 
     /// Delivers a timer to the branch that waits for it.
@@ -69,7 +82,14 @@ impl Run<'_> {
                     timeout: Some(timeout),
                     ..
                 }),
-            ) => self.time_is_over(timeout.otherwise, "no message that matches came in time"),
+            ) => {
+                let message = revised!(
+                    self.semantics,
+                    message_timeout(),
+                    "timed out waiting for a matching message"
+                );
+                self.time_is_over(timeout.otherwise, &message)
+            }
             (
                 Wait::Reply { call, .. },
                 Some(Instruction::ActorCall {
@@ -86,7 +106,12 @@ impl Run<'_> {
                 }),
             ) => {
                 self.effects.push(Effect::Unsubscribe { watch });
-                self.time_is_over(timeout.otherwise, "no value that matches came in time")
+                let message = revised!(
+                    self.semantics,
+                    value_timeout(),
+                    "timed out waiting for a matching value"
+                );
+                self.time_is_over(timeout.otherwise, &message)
             }
             (
                 Wait::Reply { .. },
@@ -95,7 +120,12 @@ impl Run<'_> {
                 }),
             ) => {
                 self.give_up_child(*child)?;
-                self.time_is_over(*otherwise, "the child did not end in time")
+                let message = revised!(
+                    self.semantics,
+                    child_timeout(),
+                    "timed out waiting for the child to end"
+                );
+                self.time_is_over(*otherwise, &message)
             }
             (Wait::Sources(knowledge), Some(Instruction::React { function })) => {
                 return self.tick(knowledge, timer, *function);
@@ -104,7 +134,7 @@ impl Run<'_> {
                 self.branch_mut().instruction += 1;
                 Ok(None)
             }
-            _ => Err(ScriptError::corrupt("a timer of a wait that has none")),
+            _ => Err(self.corrupt(Corruption::UnexpectedTimer)),
         };
         taken.or_else(|error| self.raise(error, false))
     }

@@ -8,6 +8,7 @@ use crate::commands::instruction::{BlockIndex, OperandIndex};
 use crate::data::Data;
 use crate::data::value::Value;
 use crate::error::ScriptError;
+use crate::legacy_messages::Corruption;
 use crate::machine::freeze::Purpose;
 use crate::worker::{Slot, item_of};
 
@@ -44,7 +45,7 @@ impl Run<'_> {
     pub(super) fn next_item(&mut self, block: BlockIndex) -> Result<Flow, ScriptError> {
         let place = self.block(block)?.base as usize;
         let Some(Slot::Items { items, at }) = self.slot(place)? else {
-            return Err(ScriptError::corrupt("a loop over items is not open"));
+            return Err(self.corrupt(Corruption::LoopNotOpen));
         };
         let at = at + 1;
         if item_of(items, at).is_none() {

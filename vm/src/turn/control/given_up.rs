@@ -10,6 +10,7 @@ use std::mem;
 use super::{End, Flow, Run};
 use crate::commands::instruction::BlockIndex;
 use crate::error::ScriptError;
+use crate::legacy_messages::Corruption;
 use crate::turn::Note;
 use crate::worker::{Branch, Leaving, Slot, Wait};
 
@@ -135,7 +136,7 @@ impl Run<'_> {
     fn go_on_behind(&mut self, owner: usize) -> Result<Option<End>, ScriptError> {
         self.make_current(owner)?;
         let Wait::Undone(leaving) = mem::take(&mut self.branch_mut().wait) else {
-            return Err(ScriptError::corrupt("a branch has given up none"));
+            return Err(self.corrupt(Corruption::NoAbandonedBranches));
         };
         let flow = match *leaving {
             Leaving::Join => Flow::Next,

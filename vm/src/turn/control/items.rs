@@ -11,6 +11,7 @@ use super::{Flow, Run};
 use crate::commands::instruction::{BlockIndex, BlockKind, OperandIndex};
 use crate::data::Data;
 use crate::error::ScriptError;
+use crate::legacy_messages::Corruption;
 use crate::limits::Limit;
 use crate::machine::freeze::Purpose;
 use crate::worker::{Asked, Branch, Leaving, Slot, Wait};
@@ -38,11 +39,11 @@ impl Run<'_> {
             at_most, results, ..
         } = definition.kind
         else {
-            return Err(not_open());
+            return Err(self.corrupt(Corruption::ConcurrentLoopNotOpen));
         };
         let running = self.branches_of(self.current);
         let Some(Slot::Results { items, next }) = self.slot_mut(definition.base as usize)? else {
-            return Err(not_open());
+            return Err(self.corrupt(Corruption::ConcurrentLoopNotOpen));
         };
         if running < at_most as usize
             && let Some(value) = items.get_mut(*next as usize)
@@ -60,9 +61,8 @@ impl Run<'_> {
         let Some(results) = results else {
             return Ok(Flow::Next);
         };
-        let limits = self.functions.limits();
-        let body = Data::array(given)
-            .map_err(|_| self.at_command(ScriptError::limit(Limit::ValueDepth, limits)))?;
+
+        let body = Data::array(given).map_err(|_| self.limit_exceeded(Limit::ValueDepth))?;
         let slot = Slot::Message {
             body,
             sender: Data::Undefined,
@@ -121,25 +121,26 @@ impl Run<'_> {
         given: Data,
     ) -> Result<Flow, ScriptError> {
         let Some(Slot::Item { at, .. }) = self.slot(self.block(block)?.base as usize)? else {
-            return Err(not_open());
+            return Err(self.corrupt(Corruption::ConcurrentLoopNotOpen));
         };
         let at = *at as usize;
         self.leave(block)?;
         let Some(parent) = self.branch().parent else {
-            return Err(not_open());
+            return Err(self.corrupt(Corruption::ConcurrentLoopNotOpen));
         };
         self.remove(self.current, self.current + 1);
         self.make_current(parent as usize)?;
-        let opened = self.branch().frames.last().copied().ok_or_else(not_open)?;
+        let opened = self
+            .branch()
+            .frames
+            .last()
+            .copied()
+            .ok_or_else(|| self.corrupt(Corruption::ConcurrentLoopNotOpen))?;
         match self.slot_mut(self.block(opened)?.base as usize)? {
             Some(Slot::Results { items, .. }) if at < items.len() => items[at] = given,
-            _ => return Err(not_open()),
+            _ => return Err(self.corrupt(Corruption::ConcurrentLoopNotOpen)),
         }
         self.branch_mut().wait = Wait::Ready;
         Ok(Flow::Next)
     }
-}
-
-fn not_open() -> ScriptError {
-    ScriptError::corrupt("items run that nothing has opened")
 }

@@ -38,6 +38,8 @@ use std::mem;
 use crate::commands::instruction::{BlockIndex, Instruction};
 use crate::data::{Address, Data};
 use crate::error::ScriptError;
+use crate::legacy_messages::Corruption;
+use crate::limits::Limit;
 use crate::machine::memory::Memory;
 use crate::program::{Program, WorkerDefinition};
 use crate::turn::functions::{Functions, RunHost};
@@ -205,7 +207,7 @@ impl<'a> Run<'a> {
             input: context.input,
             semantics: context.semantics,
             places: &worker.places,
-            functions: Functions::new(program, host, context.limits, memory),
+            functions: Functions::new(program, host, context, memory),
             next,
             current: 0,
             effects: Vec::new(),
@@ -224,7 +226,7 @@ impl<'a> Run<'a> {
     /// runs.
     pub(crate) fn give(&mut self, input: Input) -> Result<Option<End>, ScriptError> {
         if self.next.branches.is_empty() {
-            return Err(ScriptError::ended());
+            return Err(ScriptError::ended(self.semantics));
         }
         self.tell_addresses()?;
         match (self.phase, input) {
@@ -264,8 +266,8 @@ impl<'a> Run<'a> {
                 self.notes.push(Note::Ignored);
                 Ok(None)
             }
-            (Phase::New, _) => Err(ScriptError::not_started()),
-            (Phase::Ended, _) => Err(ScriptError::ended()),
+            (Phase::New, _) => Err(ScriptError::not_started(self.semantics)),
+            (Phase::Ended, _) => Err(ScriptError::ended(self.semantics)),
         }
     }
 
@@ -344,8 +346,7 @@ impl<'a> Run<'a> {
         let definition = self.definition;
         let at = self.branch().instruction as usize;
         let Some(instruction) = definition.code.instructions.get(at) else {
-            let what = "the instruction pointer is outside the program";
-            return Err(ScriptError::corrupt(what));
+            return Err(self.corrupt(Corruption::InstructionOutOfRange));
         };
         match instruction {
             Instruction::Noop
@@ -435,7 +436,7 @@ impl<'a> Run<'a> {
             } => self.await_child(*block, *child, (*timeout, *otherwise)),
             Instruction::ActorKill { target } => self.kill(*target),
             Instruction::ActorCancel { target, within } => self.cancel_other(*target, *within),
-            _ => Err(ScriptError::corrupt("an instruction is of no family")),
+            _ => Err(self.corrupt(Corruption::UnknownInstruction)),
         }
     }
 
@@ -454,7 +455,19 @@ impl<'a> Run<'a> {
             .code
             .blocks
             .get(block.0 as usize)
-            .ok_or_else(|| ScriptError::corrupt("a block is not in the program"))
+            .ok_or_else(|| self.corrupt(Corruption::BlockOutOfRange))
+    }
+
+    fn corrupt(&self, corruption: Corruption) -> ScriptError {
+        ScriptError::corrupt(corruption, self.semantics)
+    }
+
+    fn limit_exceeded(&self, limit: Limit) -> ScriptError {
+        self.at_command(ScriptError::limit(
+            limit,
+            self.functions.limits(),
+            self.semantics,
+        ))
     }
 
     /// Adds the position of the current command to an error's stack.

@@ -4,6 +4,7 @@
 
 use super::Run;
 use crate::commands::instruction::{Handle, Operand, OperandIndex};
+use crate::legacy_messages::{Corruption, revised};
 use smallvec::SmallVec;
 
 use crate::codes;
@@ -14,7 +15,7 @@ use crate::error::ScriptError;
 use crate::limits::Limit;
 use crate::machine::freeze::Purpose;
 use crate::machine::host::Host;
-use crate::worker::{Slot, gate_of, item_of, key_text};
+use crate::worker::{Slot, gate_of, item_of, key_text_for};
 
 /// Returns whether a constant can be used without resolving symbolic addresses. A function resolves its own when it
 /// runs.
@@ -27,9 +28,7 @@ impl<'a> Run<'a> {
     pub(super) fn evaluate(&mut self, operand: OperandIndex) -> Result<Value<'a>, ScriptError> {
         let definition = self.definition;
         let operand = definition.code.operands.get(operand.0 as usize);
-        let data = match operand
-            .ok_or_else(|| ScriptError::corrupt("an operand is not in the program"))?
-        {
+        let data = match operand.ok_or_else(|| self.corrupt(Corruption::OperandOutOfRange))? {
             // Borrowed from the program, without a copy.
             Operand::Value(value) if is_settled(value) => return Ok(Value::of(value)),
             Operand::Value(value) => self.resolve_symbolic(value)?,
@@ -88,9 +87,11 @@ impl<'a> Run<'a> {
         if let Some(time_ms) = text.as_ascii().and_then(duration_ms) {
             return Ok(Value::number(time_ms as f64));
         }
-        let what = format!(
-            "{} is no time: write milliseconds, or {DURATION_FORMS}",
-            self.describe(&time)
+        let found = self.describe(&time);
+        let what = revised!(
+            self.semantics,
+            duration_string(found),
+            "{found} is not a valid duration; expected milliseconds or a string such as {DURATION_FORMS}"
         );
         Err(self.at_command(ScriptError::new(codes::DELAY_TIME, what)))
     }
@@ -107,10 +108,7 @@ impl<'a> Run<'a> {
     }
 
     fn too_deep(&self) -> ScriptError {
-        self.at_command(ScriptError::limit(
-            Limit::ValueDepth,
-            self.functions.limits(),
-        ))
+        self.limit_exceeded(Limit::ValueDepth)
     }
 
     /// Calls a script function, adding the current command to the stack of any error.
@@ -153,18 +151,19 @@ impl<'a> Run<'a> {
         if value.is_function() {
             return Ok(value);
         }
-        let what = format!(
-            "{role} has to be a function, got {}: a ref may stand for one, whose combiner returns it \
-             (`computeState([m], m => state => …)`)",
-            self.describe(&value)
+        let found = self.describe(&value);
+        let what = revised!(
+            self.semantics,
+            not_a_function(role, found),
+            "{role} must be a function, got {found}; a ref must compute a function, as in `computeState([m], m => state => …)`"
         );
         Err(self.at_command(ScriptError::new(codes::NOT_A_FUNCTION, what)))
     }
 
     pub(super) fn key(&self, value: &Value<'a>) -> Result<String, ScriptError> {
         let key = match value.as_data() {
-            Some(data) => key_text(&data),
-            None => Err(ScriptError::bad_key(&self.describe(value))),
+            Some(data) => key_text_for(&data, self.semantics),
+            None => Err(ScriptError::bad_key(&self.describe(value), self.semantics)),
         };
         key.map_err(|error| self.at_command(error))
     }
@@ -180,13 +179,19 @@ impl<'a> Run<'a> {
     /// Resolves a symbolic address for this run.
     fn symbolic(&self, symbolic: Symbolic) -> Result<Data, ScriptError> {
         match self.functions.host().resolve(symbolic) {
-            Some(Data::Undefined) => {
-                let what = "the message came from outside and has no sender that can be answered";
-                Err(self.at_command(ScriptError::new(codes::NO_SENDER, what)))
-            }
+            Some(Data::Undefined) => Err(self.no_sender()),
             Some(address) => Ok(address),
             None => Err(self.closed_block()),
         }
+    }
+
+    pub(super) fn no_sender(&self) -> ScriptError {
+        let message = revised!(
+            self.semantics,
+            no_sender(),
+            "the message came from an external client and has no sender address"
+        );
+        self.at_command(ScriptError::new(codes::NO_SENDER, message))
     }
 
     fn closed_block(&self) -> ScriptError {
@@ -211,7 +216,7 @@ impl<'a> Run<'a> {
                 | Slot::Results { .. }
                 | Slot::Shared { .. },
             )
-            | None => Err(ScriptError::corrupt("a handle is used outside its block")),
+            | None => Err(self.corrupt(Corruption::HandleOutsideBlock)),
         }
     }
 

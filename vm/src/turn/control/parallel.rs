@@ -9,6 +9,7 @@ use smallvec::smallvec;
 use super::{Flow, Run};
 use crate::commands::instruction::{BlockIndex, BlockKind};
 use crate::error::ScriptError;
+use crate::legacy_messages::Corruption;
 use crate::worker::{Branch, Leaving, Wait};
 
 impl Run<'_> {
@@ -51,11 +52,11 @@ impl Run<'_> {
     /// Ends the current branch. Its parent resumes if it was the last one or the block is a race.
     pub(super) fn end_branch(&mut self) -> Result<Flow, ScriptError> {
         let Some(parent) = self.branch().parent else {
-            return Err(ScriptError::corrupt("a branch ends that nothing opened"));
+            return Err(self.corrupt(Corruption::BranchWithoutParent));
         };
         let parent = parent as usize;
         let innermost = self.next.branches[parent].frames.last();
-        let innermost = innermost.ok_or_else(|| ScriptError::corrupt("a parallel is not open"))?;
+        let innermost = innermost.ok_or_else(|| self.corrupt(Corruption::ParallelNotOpen))?;
         if self.block(*innermost)?.kind == (BlockKind::Parallel { race: true }) {
             if self.leaves_undone(parent) {
                 let end = self.give_up(parent, Leaving::Join)?;

@@ -10,6 +10,7 @@ use crate::commands::instruction::{Instruction, OperandIndex};
 use crate::data::Data;
 use crate::data::value::Value;
 use crate::error::ScriptError;
+use crate::legacy_messages::Corruption;
 use crate::limits::Limit;
 use crate::machine::freeze::Purpose;
 use crate::reactive::{Knowledge, Known, Said, Settled, Source, Told, error_data};
@@ -49,7 +50,7 @@ impl<'a> Run<'a> {
         version: u64,
     ) -> Result<Option<End>, ScriptError> {
         let Wait::Sources(mut knowledge) = std::mem::take(&mut self.branch_mut().wait) else {
-            return Err(ScriptError::corrupt("it reads no sources"));
+            return Err(self.corrupt(Corruption::NotReactive));
         };
         let myself = self.identity.address.to_string();
         let known = knowledge.source_mut(watch);
@@ -64,7 +65,7 @@ impl<'a> Run<'a> {
         answer: Data,
     ) -> Result<Option<End>, ScriptError> {
         let Wait::Sources(mut knowledge) = std::mem::take(&mut self.branch_mut().wait) else {
-            return Err(ScriptError::corrupt("it reads no sources"));
+            return Err(self.corrupt(Corruption::NotReactive));
         };
         // Normalised messages never contain error objects, so this is a service error.
         let told = match answer {
@@ -150,7 +151,7 @@ impl<'a> Run<'a> {
         // Leave space for the dependency chain and the source versions.
         const AROUND_BYTES: u64 = 64 << 10;
         if u64::from(result.shape().byte_count) + AROUND_BYTES > limits.message_bytes {
-            return Err(self.at_command(ScriptError::limit(Limit::MessageBytes, limits)));
+            return Err(self.limit_exceeded(Limit::MessageBytes));
         }
         Ok(result)
     }
@@ -163,7 +164,7 @@ impl<'a> Run<'a> {
         }
         let limits = self.functions.limits();
         if knowledge.sources.len() >= limits.reactive_sources as usize {
-            return Err(self.at_command(ScriptError::limit(Limit::ReactiveSources, limits)));
+            return Err(self.limit_exceeded(Limit::ReactiveSources));
         }
         let read = Source::read(&source)?;
         let watch = self.next_watch()?;

@@ -7,6 +7,7 @@
 use super::{End, Flow, Run};
 use crate::commands::instruction::{BlockIndex, BlockKind};
 use crate::error::ScriptError;
+use crate::legacy_messages::Corruption;
 use crate::turn::Note;
 use crate::worker::{Slot, StepKey, Undo, Unresolved, UnresolvedKind};
 
@@ -20,9 +21,11 @@ impl Run<'_> {
     pub(super) fn record_undo(&mut self, undo: BlockIndex) -> Result<Flow, ScriptError> {
         let definition = self.block(undo)?;
         let BlockKind::Undo { saga } = definition.kind else {
-            return Err(ScriptError::corrupt("an undo is recorded that is none"));
+            return Err(self.corrupt(Corruption::InvalidUndoRecord));
         };
-        let (owner, _) = self.owner_of(saga).ok_or_else(not_open)?;
+        let (owner, _) = self
+            .owner_of(saga)
+            .ok_or_else(|| self.corrupt(Corruption::SagaNotOpen))?;
         let mut frames = Vec::new();
         for block in self.open_blocks() {
             if block == saga {
@@ -121,7 +124,7 @@ impl Run<'_> {
     /// Ends an undo and continues with the next.
     pub(super) fn end_undo(&mut self, undo: BlockIndex) -> Result<Flow, ScriptError> {
         let BlockKind::Undo { saga } = self.block(undo)?.kind else {
-            return Err(ScriptError::corrupt("an undo ends that is none"));
+            return Err(self.corrupt(Corruption::InvalidUndoEnd));
         };
         Ok(self.next_undo(saga)?.map_or(Flow::Next, Flow::Stop))
     }
@@ -148,7 +151,9 @@ impl Run<'_> {
 
     /// Runs the last remaining undo of a saga. If there is none, propagates the failure.
     fn next_undo(&mut self, saga: BlockIndex) -> Result<Option<End>, ScriptError> {
-        let (owner, depth) = self.owner_of(saga).ok_or_else(not_open)?;
+        let (owner, depth) = self
+            .owner_of(saga)
+            .ok_or_else(|| self.corrupt(Corruption::SagaNotOpen))?;
         let place = self.block(saga)?.base as usize;
         let kept = place - self.offset_of(owner)? + 1;
         if !self.has_undos(saga) {
@@ -156,9 +161,10 @@ impl Run<'_> {
                 Some(Slot::Saga { failure }) => failure.take(),
                 _ => None,
             };
-            let failure = failure.ok_or_else(|| ScriptError::corrupt("a saga has not failed"))?;
+            let failure = failure.ok_or_else(|| self.corrupt(Corruption::SagaNotFailed))?;
             return self.raise_outside(Some(saga), *failure);
         }
+        let not_open = || ScriptError::corrupt(Corruption::SagaNotOpen, self.semantics);
         let branch = &mut self.next.branches.to_mut()[owner];
         let undo = branch.undos.pop().ok_or_else(not_open)?;
         let values = undo.values(&branch.undos).ok_or_else(not_open)?;
@@ -171,8 +177,4 @@ impl Run<'_> {
         self.branch_mut().instruction = self.block(undo.block)?.start;
         Ok(None)
     }
-}
-
-fn not_open() -> ScriptError {
-    ScriptError::corrupt("a saga is not open")
 }

@@ -71,7 +71,7 @@ impl<'a> Run<'a> {
         self.sends += 1;
         let limits = self.functions.limits();
         if self.sends > limits.turn_sends {
-            return Err(self.at_command(ScriptError::limit(Limit::TurnSends, limits)));
+            return Err(self.limit_exceeded(Limit::TurnSends));
         }
         Ok(())
     }
@@ -81,7 +81,7 @@ impl<'a> Run<'a> {
         let message = self.freeze(value, Purpose::Message)?;
         let limits = self.functions.limits();
         if u64::from(message.shape().byte_count) > limits.message_bytes {
-            return Err(self.at_command(ScriptError::limit(Limit::MessageBytes, limits)));
+            return Err(self.limit_exceeded(Limit::MessageBytes));
         }
         let charged = self.functions.charge_bytes(message.shape().byte_count);
         charged.map_err(|error| self.at_command(error))?;

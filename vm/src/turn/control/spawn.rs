@@ -7,6 +7,7 @@ use crate::commands::instruction::{BlockIndex, OperandIndex, WorkerIndex};
 use crate::data::value::Value;
 use crate::data::{Address, Data};
 use crate::error::ScriptError;
+use crate::legacy_messages::Corruption;
 use crate::turn::Effect;
 use crate::worker::{CallId, Identity, Slot, child_key};
 
@@ -34,7 +35,7 @@ impl Run<'_> {
         let program = self.program;
         let definition = program
             .definition(worker)
-            .ok_or_else(|| ScriptError::corrupt("a spawned worker is not in the program"))?;
+            .ok_or_else(|| self.corrupt(Corruption::WorkerOutOfRange))?;
         let value = self.evaluate(config)?;
         let (config, outbox) = match value {
             Value::Frozen(Data::Address(address)) => (Data::Undefined, Address::clone(address)),

@@ -7,6 +7,7 @@ use super::{Flow, Run};
 use crate::commands::instruction::{BlockIndex, BlockKind, Handle, OperandIndex};
 use crate::data::Data;
 use crate::error::ScriptError;
+use crate::legacy_messages::Corruption;
 use crate::limits::Limit;
 use crate::machine::freeze::Purpose;
 use crate::worker::Slot;
@@ -64,7 +65,7 @@ impl Run<'_> {
         self.check_state(&next, Some(handle))?;
         match self.slot_mut(slot)? {
             Some(Slot::State(state)) => *state = next,
-            _ => return Err(ScriptError::corrupt("a state is changed that is not open")),
+            _ => return Err(self.corrupt(Corruption::StateNotOpen)),
         }
         self.advance()
     }
@@ -86,7 +87,7 @@ impl Run<'_> {
         let bytes = branches.fold(more, |sum, branch| sum + branch.kept_bytes());
         let limits = self.functions.limits();
         if bytes > limits.state_bytes {
-            return Err(self.at_command(ScriptError::limit(Limit::StateBytes, limits)));
+            return Err(self.limit_exceeded(Limit::StateBytes));
         }
         Ok(())
     }

@@ -8,6 +8,7 @@ use crate::codes;
 use crate::commands::instruction::{Instruction, OperandIndex, Timeout};
 use crate::data::{Address, Data};
 use crate::error::ScriptError;
+use crate::legacy_messages::{Corruption, revised};
 use crate::machine::is_truthy;
 use crate::reactive::{Said, Source, Told, instance_key, result_request, state_request};
 use crate::turn::{Effect, Note};
@@ -36,7 +37,11 @@ impl Run<'_> {
         let data = self.normalise(&value)?;
         let source = Source::read(&data).map_err(|error| self.at_command(error))?;
         let Some((to, request)) = subscription(source) else {
-            let what = "`waitForValue` waits for a reactive function or a state: ask a service with `call`, wait for a time with `delay`";
+            let what = revised!(
+                self.semantics,
+                unwatchable_source(),
+                "`waitForValue` needs a reactive function or a state; use `call` for a service and `delay` for a time"
+            );
             return Err(self.at_command(ScriptError::new(codes::NOT_A_SOURCE, what)));
         };
         let rest_ms = self.time_of(timeout)?;
@@ -100,9 +105,7 @@ impl Run<'_> {
             block, predicate, ..
         }) = definition.code.instructions.get(at)
         else {
-            return Err(ScriptError::corrupt(
-                "it waits where no value is waited for",
-            ));
+            return Err(self.corrupt(Corruption::NotAtValueWait));
         };
         self.functions
             .charge_instruction()

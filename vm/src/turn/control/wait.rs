@@ -15,6 +15,7 @@ use crate::commands::instruction::{
 };
 use crate::data::{Address, Data};
 use crate::error::ScriptError;
+use crate::legacy_messages::Corruption;
 use crate::machine::is_truthy;
 use crate::turn::Note;
 use crate::worker::{Branch, CallId, Slot, Wait};
@@ -105,7 +106,7 @@ impl Run<'_> {
             }
         }
         if offered == 0 {
-            return Err(ScriptError::keeps_messages());
+            return Err(ScriptError::keeps_messages(self.semantics));
         }
         let code = &self.definition.code;
         if !self
@@ -131,9 +132,7 @@ impl Run<'_> {
                 self.functions.host().replace_slot(handle, sender);
                 self.advance()
             }
-            _ => Err(ScriptError::corrupt(
-                "a message is replaced that is not open",
-            )),
+            _ => Err(self.corrupt(Corruption::MessageNotOpen)),
         }
     }
 
@@ -148,7 +147,7 @@ impl Run<'_> {
             ..
         }) = definition.code.instructions.get(at)
         else {
-            return Err(ScriptError::corrupt("it waits where there is no wait"));
+            return Err(self.corrupt(Corruption::NotAtWait));
         };
         self.functions
             .charge_instruction()

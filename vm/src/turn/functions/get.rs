@@ -8,6 +8,7 @@ use crate::codes::{self, ErrorCode};
 use crate::data::Data;
 use crate::data::value::Value;
 use crate::error::Trap;
+use crate::legacy_messages::revised;
 use crate::machine::Machine;
 use crate::machine::freeze::Purpose;
 use crate::reactive::{Said, Source};
@@ -23,13 +24,9 @@ impl RunHost<'_> {
         self.reading.borrow_mut().take().unwrap_or_default()
     }
 
-    /// Fails if a reactive function is running, because those cannot use time or randomness.
-    pub(super) fn impure(&self, what: &str, hint: &str) -> Result<(), Trap> {
-        if self.reading.borrow().is_none() {
-            return Ok(());
-        }
-        let what = format!("a reactive function has no {what} of its own: {hint}");
-        Err(Trap::fatal(codes::IMPURE, what))
+    /// Returns whether a reactive function is running.
+    pub(super) fn is_reactive(&self) -> bool {
+        self.reading.borrow().is_some()
     }
 
     /// `get(source)`
@@ -65,7 +62,11 @@ impl RunHost<'_> {
             }
             None => Err(Trap::fatal(
                 codes::NOT_A_SOURCE,
-                "nothing is known of the source yet",
+                revised!(
+                    machine.semantics,
+                    source_pending(),
+                    "the source has no value yet"
+                ),
             )),
         }
     }

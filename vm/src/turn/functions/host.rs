@@ -14,18 +14,16 @@ use crate::commands::instruction::Handle;
 use crate::data::value::{HostRef, Value};
 use crate::data::{Address, Data, Symbolic};
 use crate::error::Trap;
+use crate::legacy_messages::revised;
 use crate::limits::{Limit, Limits};
 use crate::machine::Machine;
 use crate::machine::host::{Host, Misuse};
 use crate::text::Text;
 use crate::turn::TurnContext;
-use crate::worker::{Identity, Worker, key_text, outbox_of};
+use crate::worker::{Identity, Worker, key_text_for, outbox_of};
 
 /// The script API functions that are available at the run stage, in `HostRef::index` order.
 pub const RUN_STAGE_NAMES: [&str; 4] = ["worker", "stateOf", "effect", "clock"];
-
-/// What is wrong with any other use of them.
-const FUNCTION_ONLY: &str = "a function of the language can only be called";
 
 /// The `get` function that is passed to a reactive function.
 pub(super) const GET: HostRef = HostRef::new(0, 4);
@@ -42,6 +40,7 @@ pub(crate) struct RunHost<'a> {
     lines: RefCell<Vec<String>>,
     line_bytes: Cell<u64>,
     limits: &'a Limits,
+    semantics: u32,
     /// The reads of the reactive function that is running, if any.
     pub(super) reading: RefCell<Option<Reading>>,
 }
@@ -65,6 +64,7 @@ impl<'a> RunHost<'a> {
             lines: RefCell::new(Vec::new()),
             line_bytes: Cell::new(0),
             limits: context.limits,
+            semantics: context.semantics,
             reading: RefCell::new(None),
         }
     }
@@ -105,15 +105,19 @@ impl<'p> Host<'p> for RunHost<'_> {
             let index = index as u32;
             return Ok(Value::Host(HostRef::new(0, index)));
         }
-        let what = format!(
-            "`{name}` makes a command, and commands are made when a worker is deployed: a function that runs later cannot make one"
+        let what = revised!(
+            self.semantics,
+            command_at_run_time(name),
+            "`{name}` creates a command, which is possible only at deployment, not in a run-time function"
         );
         Err(Trap::fatal(codes::STAGE, what))
     }
 
     fn shorthand(&self, _: &mut Machine<'p>, name: &Text) -> Result<Value<'p>, Trap> {
-        let what = format!(
-            "`{name}` stands for a message only where commands are made, not in a function that runs later"
+        let what = revised!(
+            self.semantics,
+            shorthand_at_run_time(name),
+            "`{name}` refers to a message only in the arguments of a command, not in a run-time function"
         );
         Err(Trap::fatal(codes::STAGE, what))
     }
@@ -143,11 +147,11 @@ impl<'p> Host<'p> for RunHost<'_> {
     }
 
     fn property(&self, machine: &mut Machine<'p>, _: HostRef, _: &Text) -> Result<Value<'p>, Trap> {
-        Err(machine.type_error(FUNCTION_ONLY))
+        Err(only_callable(machine))
     }
 
     fn misuse(&self, machine: &mut Machine<'p>, _: HostRef, _: Misuse) -> Trap {
-        machine.type_error(FUNCTION_ONLY)
+        only_callable(machine)
     }
 
     fn resolve(&self, symbolic: Symbolic) -> Option<Data> {
@@ -172,15 +176,26 @@ impl<'p> Host<'p> for RunHost<'_> {
     }
 
     fn now_ms(&self) -> Result<f64, Trap> {
-        self.impure("time", "read `get(clock(1000))`")?;
+        if self.is_reactive() {
+            let message = revised!(
+                self.semantics,
+                reactive_time(),
+                "a reactive function cannot read the time directly; use `get(clock(1000))`"
+            );
+            return Err(Trap::fatal(codes::IMPURE, message));
+        }
         Ok(self.now_ms as f64)
     }
 
     fn random_bits(&self) -> Result<u64, Trap> {
-        self.impure(
-            "chance",
-            "keep a random number in the state of a worker and read that",
-        )?;
+        if self.is_reactive() {
+            let message = revised!(
+                self.semantics,
+                reactive_randomness(),
+                "a reactive function cannot use randomness; store a random number in a worker's state and read that"
+            );
+            return Err(Trap::fatal(codes::IMPURE, message));
+        }
         let mut state = self.generator.get().unwrap_or_else(|| seeded(&self.seed));
         let bits = next_bits(&mut state);
         self.generator.set(Some(state));
@@ -194,12 +209,24 @@ impl<'p> Host<'p> for RunHost<'_> {
         if bytes <= self.limits.turn_console_bytes {
             self.lines.borrow_mut().push(line);
         } else if !was_full {
-            let what = Limit::TurnConsoleBytes.message(self.limits);
-            self.lines
-                .borrow_mut()
-                .push(format!("(the rest is left out: {what})"));
+            let limit = Limit::TurnConsoleBytes.message_for(self.limits, self.semantics);
+            let line = revised!(
+                self.semantics,
+                console_truncated(limit),
+                "(output truncated; {limit})"
+            );
+            self.lines.borrow_mut().push(line);
         }
     }
+}
+
+fn only_callable(machine: &mut Machine<'_>) -> Trap {
+    let message = revised!(
+        machine.semantics,
+        only_callable(),
+        "a script API function can only be called, not used as a value"
+    );
+    machine.type_error(message)
 }
 
 /// Implements `worker("Name", key?)` at the run stage.
@@ -207,16 +234,28 @@ fn worker<'p>(machine: &mut Machine<'p>, arguments: &[Value<'p>]) -> Result<Valu
     let name = match arguments.first().and_then(Value::as_text) {
         Some(name) if !name.is_empty() => name.to_string(),
         _ => {
-            return Err(machine.type_error("`worker` needs a name, a string that is not empty"));
+            let message = revised!(
+                machine.semantics,
+                worker_name(),
+                "the name passed to `worker` must be a non-empty string"
+            );
+            return Err(machine.type_error(message));
         }
     };
     let key = match arguments.get(1) {
         None | Some(Value::Undefined) => None,
-        Some(key) => match key.as_data().map(|key| key_text(&key)) {
+        Some(key) => match key
+            .as_data()
+            .map(|key| key_text_for(&key, machine.semantics))
+        {
             Some(Ok(key)) => Some(key),
             Some(Err(error)) => return Err(machine.type_error(error.message)),
             None => {
-                let what = "a key has to be a string that is not empty or an integer";
+                let what = revised!(
+                    machine.semantics,
+                    mutable_key(),
+                    "a key must be a non-empty string or an integer"
+                );
                 return Err(machine.type_error(what));
             }
         },

@@ -9,6 +9,7 @@ use crate::codes;
 use crate::commands::instruction::Instruction;
 use crate::data::{Data, describe};
 use crate::error::ScriptError;
+use crate::legacy_messages::revised;
 use crate::limits::Limits;
 use crate::machine::freeze::Purpose;
 use crate::program::{Program, WorkerDefinition};
@@ -31,22 +32,32 @@ impl Worker {
         program: &Program,
         left: Option<&Data>,
         limits: &Limits,
+        semantics: u32,
     ) -> Option<Result<Labels, ScriptError>> {
         let function = program.definition(self.definition)?.labels()?;
         let state = self.open_states().into_iter().next();
         let state = state.or_else(|| left.cloned())?;
-        let said = compute(program, function, &[state], Purpose::Message, limits);
-        Some(said.and_then(|said| labels_of(&said)))
+        let said = compute(
+            program,
+            function,
+            &[state],
+            Purpose::Message,
+            limits,
+            semantics,
+        );
+        Some(said.and_then(|said| labels_of(&said, semantics)))
     }
 }
 
 /// Validates the result of a `labels` function.
-fn labels_of(said: &Data) -> Result<Labels, ScriptError> {
+fn labels_of(said: &Data, semantics: u32) -> Result<Labels, ScriptError> {
     let bad = |what: String| Err(ScriptError::new(codes::BAD_LABELS, what));
     let Data::Object(object) = said else {
         let got = describe(said);
-        return bad(format!(
-            "`labels` gives an object such as `{{ status: \"paid\" }}`, got {got}"
+        return bad(revised!(
+            semantics,
+            labels_type(got),
+            "`labels` must return an object such as `{{ status: \"paid\" }}`, got {got}"
         ));
     };
     let mut labels = Labels::new();
@@ -57,21 +68,29 @@ fn labels_of(said: &Data) -> Result<Labels, ScriptError> {
             Data::Number(_) | Data::Boolean(_) => value.to_json(),
             other => {
                 let got = describe(other);
-                return bad(format!(
-                    "the label `{name}` is a text, number or boolean, got {got}"
+                return bad(revised!(
+                    semantics,
+                    label_type(name, got),
+                    "the label `{name}` must be a string, number or boolean, got {got}"
                 ));
             }
         };
         if name.is_empty() || name.len() > LABEL_BYTES_MAX || value.len() > LABEL_BYTES_MAX {
-            return bad(format!(
-                "the label `{name}` and its value have at most {LABEL_BYTES_MAX} bytes each"
+            return bad(revised!(
+                semantics,
+                label_length(name, LABEL_BYTES_MAX),
+                "invalid label `{name}`; its name must not be empty, and its name and value can each have at most {LABEL_BYTES_MAX} bytes"
             ));
         }
         labels.insert(name.to_string(), value);
     }
     match labels.len() <= LABELS_MAX {
         true => Ok(labels),
-        false => bad(format!("an instance has at most {LABELS_MAX} labels")),
+        false => bad(revised!(
+            semantics,
+            label_count(LABELS_MAX),
+            "an instance can have at most {LABELS_MAX} labels"
+        )),
     }
 }
 

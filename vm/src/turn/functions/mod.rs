@@ -9,6 +9,7 @@ mod labels;
 mod outside;
 mod reading;
 
+use crate::builtins::NATIVES;
 use crate::commands::instruction::{Operand, OperandIndex};
 use crate::data::value::Value;
 use crate::data::{Data, PropertyTable};
@@ -16,10 +17,11 @@ use crate::error::ScriptError;
 use crate::limits::Limits;
 use crate::machine::Machine;
 use crate::machine::freeze::Purpose;
-use crate::machine::host::NoHost;
+use crate::machine::host::PureHost;
 use crate::machine::memory::Memory;
 use crate::program::{Program, WorkerDefinition};
-use crate::turn::Used;
+use crate::semantics;
+use crate::turn::{TurnContext, Used};
 
 pub use host::RUN_STAGE_NAMES;
 pub(crate) use host::RunHost;
@@ -37,11 +39,12 @@ impl<'a> Functions<'a> {
     pub(crate) fn new(
         program: &'a Program,
         host: &'a RunHost<'a>,
-        limits: &'a Limits,
+        context: &TurnContext<'a>,
         memory: &'a Memory,
     ) -> Functions<'a> {
+        let (limits, semantics) = (context.limits, context.semantics);
         Functions {
-            machine: Machine::new(program.code(), host, limits, memory),
+            machine: Machine::with(&NATIVES, program.code(), host, limits, memory, semantics),
             host,
         }
     }
@@ -139,25 +142,20 @@ pub(crate) fn compute(
     arguments: &[Data],
     purpose: Purpose,
     limits: &Limits,
+    semantics: u32,
 ) -> Result<Data, ScriptError> {
     let memory = program.spare.take();
-    let value = compute_in(&memory, program, (function, arguments), purpose, limits);
+    let value = {
+        let host = PureHost(semantics);
+        let mut machine =
+            Machine::with(&NATIVES, program.code(), &host, limits, &memory, semantics);
+        let arguments: Vec<Value<'_>> = arguments.iter().map(Value::of).collect();
+        let called = machine.call(&Value::of(function), &arguments);
+        let value = called.and_then(|value| machine.freeze(&value, purpose));
+        value.map_err(|trap| machine.script_error(trap))
+    };
     program.spare.give_back(memory);
     value
-}
-
-fn compute_in(
-    memory: &Memory,
-    program: &Program,
-    (function, arguments): (&Data, &[Data]),
-    purpose: Purpose,
-    limits: &Limits,
-) -> Result<Data, ScriptError> {
-    let mut machine = Machine::new(program.code(), &NoHost, limits, memory);
-    let arguments: Vec<Value<'_>> = arguments.iter().map(Value::of).collect();
-    let called = machine.call(&Value::of(function), &arguments);
-    let value = called.and_then(|value| machine.freeze(&value, purpose));
-    value.map_err(|trap| machine.script_error(trap))
 }
 
 /// Returns the initial value of a state, or `None` if its initialiser fails or needs a running instance.
@@ -170,5 +168,13 @@ pub(crate) fn initial_state(
     let Some(Operand::Value(function)) = worker.code.operands.get(initial.0 as usize) else {
         return None;
     };
-    compute(program, function, &[], Purpose::State, limits).ok()
+    compute(
+        program,
+        function,
+        &[],
+        Purpose::State,
+        limits,
+        semantics::LATEST,
+    )
+    .ok()
 }

@@ -11,8 +11,9 @@ use crate::limits::Limits;
 use crate::machine::freeze::Purpose;
 use crate::machine::is_truthy;
 use crate::program::{Program, WorkerDefinition};
+use crate::semantics;
 use crate::text::Text;
-use crate::worker::key_text;
+use crate::worker::key_text_for;
 
 impl Program {
     /// Returns the key of the instance that receives a message, using the worker's `key` function.
@@ -21,6 +22,17 @@ impl Program {
         worker: &str,
         message: &Data,
         limits: &Limits,
+    ) -> Result<String, ScriptError> {
+        self.key_for(worker, message, limits, semantics::LATEST)
+    }
+
+    /// Like [`Program::key_of`], under a given semantics version. Shards must use this.
+    pub fn key_for(
+        &self,
+        worker: &str,
+        message: &Data,
+        limits: &Limits,
+        semantics: u32,
     ) -> Result<String, ScriptError> {
         let function = self
             .worker(worker)
@@ -32,13 +44,26 @@ impl Program {
             ));
         };
         let arguments = std::slice::from_ref(message);
-        let key = compute(self, function, arguments, Purpose::Capture, limits)?;
-        key_text(&key)
+        let key = compute(
+            self,
+            function,
+            arguments,
+            Purpose::Capture,
+            limits,
+            semantics,
+        )?;
+        key_text_for(&key, semantics)
     }
 
     /// Returns whether the `unless` predicate of `restart` forbids a restart after an error. Returns false if the
     /// predicate fails.
-    pub fn gives_up(&self, worker: &str, error: &ScriptError, limits: &Limits) -> bool {
+    pub fn gives_up(
+        &self,
+        worker: &str,
+        error: &ScriptError,
+        limits: &Limits,
+        semantics: u32,
+    ) -> bool {
         let Some(definition) = self.worker(worker) else {
             return false;
         };
@@ -49,7 +74,14 @@ impl Program {
         let Some(function) = definition.constant(*predicate) else {
             return false;
         };
-        let said = compute(self, function, &[error.seen()], Purpose::Capture, limits);
+        let said = compute(
+            self,
+            function,
+            &[error.seen()],
+            Purpose::Capture,
+            limits,
+            semantics,
+        );
         said.is_ok_and(|said| is_truthy(&Value::of(&said)))
     }
 
@@ -71,7 +103,16 @@ impl Program {
         let (_, function) = known.find(|(known, _)| known.to_string_lossy() == name)?;
         let mut arguments = vec![state];
         arguments.extend_from_slice(asked);
-        let run = |purpose| compute(self, function, &arguments, purpose, limits);
+        let run = |purpose| {
+            compute(
+                self,
+                function,
+                &arguments,
+                purpose,
+                limits,
+                semantics::LATEST,
+            )
+        };
         Some(match run(Purpose::Message) {
             // `undefined` is not a valid message, so a query that finds nothing returns `null`.
             Err(error) if error.code == codes::NOT_A_MESSAGE.code => match run(Purpose::State) {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use crate::data::value::Value;
 use crate::data::{Address, Data};
 use crate::error::Trap;
+use crate::legacy_messages::revised;
 use crate::machine::Machine;
 use crate::reactive::{
     self, Knowledge, Said, clock_source, effect_source, result_source, state_source,
@@ -62,9 +63,12 @@ pub(super) fn state_of<'p>(
     let of = address(machine, arguments, "stateOf")?;
     let name = arguments.get(1).cloned().unwrap_or(Value::Undefined);
     if name.as_text().is_none_or(Text::is_empty) {
-        return Err(machine.type_error(
-            "`stateOf` needs the name that `as` gave a state: `stateOf(worker(\"Account\", id), \"balance\")`",
-        ));
+        let message = revised!(
+            machine.semantics,
+            state_name(),
+            "`stateOf` needs the `as` name of a state, as in `stateOf(worker(\"Account\", id), \"balance\")`"
+        );
+        return Err(machine.type_error(message));
     }
     state_source(machine, of, name)
 }
@@ -88,10 +92,13 @@ pub(super) fn clock<'p>(
     match period.as_number() {
         Some(number) if reactive::is_period(number) => clock_source(machine, period),
         _ => {
-            let got = machine.describe(&period);
-            Err(machine.range_error(format!(
-                "`clock` needs whole milliseconds, 100 at least, got {got}"
-            )))
+            let found = machine.describe(&period);
+            let message = revised!(
+                machine.semantics,
+                clock_period(found),
+                "`clock` needs an integer period of at least 100 milliseconds, got {found}"
+            );
+            Err(machine.range_error(message))
         }
     }
 }
@@ -103,7 +110,11 @@ pub(super) fn result_of<'p>(
     arguments: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
     if of.key.is_some() {
-        let what = format!("{of} is the address of an instance, which is no function");
+        let what = revised!(
+            machine.semantics,
+            instance_called(of),
+            "{of} is the address of an instance, not a reactive function"
+        );
         return Err(machine.type_error(what));
     }
     let of = machine.value(Data::from(of.clone()));
