@@ -82,14 +82,7 @@ impl Run<'_> {
                     timeout: Some(timeout),
                     ..
                 }),
-            ) => {
-                let message = revised!(
-                    self.semantics,
-                    message_timeout(),
-                    "timed out waiting for a matching message"
-                );
-                self.time_is_over(timeout.otherwise, &message)
-            }
+            ) => self.time_is_over(timeout.otherwise, &message_timeout(self.semantics)),
             (
                 Wait::Reply { call, .. },
                 Some(Instruction::ActorCall {
@@ -106,12 +99,7 @@ impl Run<'_> {
                 }),
             ) => {
                 self.effects.push(Effect::Unsubscribe { watch });
-                let message = revised!(
-                    self.semantics,
-                    value_timeout(),
-                    "timed out waiting for a matching value"
-                );
-                self.time_is_over(timeout.otherwise, &message)
+                self.time_is_over(timeout.otherwise, &value_timeout(self.semantics))
             }
             (
                 Wait::Reply { .. },
@@ -120,12 +108,7 @@ impl Run<'_> {
                 }),
             ) => {
                 self.give_up_child(*child)?;
-                let message = revised!(
-                    self.semantics,
-                    child_timeout(),
-                    "timed out waiting for the child to end"
-                );
-                self.time_is_over(*otherwise, &message)
+                self.time_is_over(*otherwise, &child_timeout(self.semantics))
             }
             (Wait::Sources(knowledge), Some(Instruction::React { function })) => {
                 return self.tick(knowledge, timer, *function);
@@ -138,4 +121,28 @@ impl Run<'_> {
         };
         taken.or_else(|error| self.raise(error, false))
     }
+}
+
+fn message_timeout(semantics: u32) -> String {
+    revised!(
+        semantics,
+        message_timeout(),
+        "timed out waiting for a matching message"
+    )
+}
+
+fn value_timeout(semantics: u32) -> String {
+    revised!(
+        semantics,
+        value_timeout(),
+        "timed out waiting for a matching value"
+    )
+}
+
+fn child_timeout(semantics: u32) -> String {
+    revised!(
+        semantics,
+        child_timeout(),
+        "timed out waiting for the child to end"
+    )
 }
