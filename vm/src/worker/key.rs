@@ -1,10 +1,16 @@
-//! The key of an instance, from a value that a script gives; and that of a child.
+//! Instance keys, from script values and for spawned children.
 
 use crate::data::{Data, describe};
 use crate::error::ScriptError;
+use crate::semantics;
 
-/// A key from a value: a string, or an integer as its digits.
+/// Converts a non-empty string or a safe integer to an instance key.
 pub fn key_text(value: &Data) -> Result<String, ScriptError> {
+    key_text_for(value, semantics::LATEST)
+}
+
+/// Like [`key_text`], under a given semantics version.
+pub(crate) fn key_text_for(value: &Data, semantics: u32) -> Result<String, ScriptError> {
     match value {
         Data::Text(text) if !text.is_empty() => return Ok(text.to_string()),
         Data::Number(number)
@@ -14,13 +20,12 @@ pub fn key_text(value: &Data) -> Result<String, ScriptError> {
         }
         _ => {}
     }
-    Err(ScriptError::bad_key(&describe(value)))
+    Err(ScriptError::bad_key(&describe(value), semantics))
 }
 
-/// What a child key begins with.
 const CHILD_KEY_PREFIX: char = '~';
 
-/// The key of the child number `spawn` of a run: `~` and 32 hexadecimal digits.
+/// Returns the key of child number `spawn` of a run: `~` and 32 hexadecimal digits.
 pub(crate) fn child_key(run: &[u8; 16], spawn: u64) -> String {
     let mut hasher = blake3::Hasher::new_derive_key("troupe child key 1");
     hasher.update(run);

@@ -1,7 +1,6 @@
-//! `Array`: what makes arrays; its methods stand in one file for each kind of work.
+//! The `Array` constructor and its static functions. The submodules implement the methods.
 //!
-//! Before: the machine. Guarantees: as ECMAScript, where a hole is `undefined`; methods work on
-//! arrays only; a frozen array is read in place, and what would change it names the copying form.
+//! Unlike in ECMAScript, a hole is `undefined`, and the methods work only on arrays.
 
 mod callbacks;
 mod changing;
@@ -16,11 +15,11 @@ use crate::data::Data;
 use crate::data::value::Value;
 use crate::error::Trap;
 use crate::heap::ObjectKind;
+use crate::legacy_messages::revised;
 use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::text::Text;
 
-/// The families of this folder.
 pub(super) static FAMILIES: [&Family; 8] = [
     &FAMILY,
     &callbacks::FAMILY,
@@ -93,8 +92,13 @@ fn from<'p>(
         machine.require_function(map)?;
     }
     if source.is_nullish() {
-        let what = machine.describe(source);
-        return Err(machine.type_error(format!("`Array.from` cannot take items from {what}")));
+        let found = machine.describe(source);
+        let message = revised!(
+            machine.semantics,
+            array_from(found),
+            "`Array.from` needs an iterable or array-like value, not {found}"
+        );
+        return Err(machine.type_error(message));
     }
     if !is_iterable(machine, source) {
         return from_array_like(machine, source, map);

@@ -1,7 +1,4 @@
-//! `String`: what makes texts; its methods stand in one file for each kind of work.
-//!
-//! Before: the machine. Guarantees: as ECMAScript over UTF-16 units; methods convert their receiver
-//! to text; patterns are texts or regular expressions.
+//! The `String` function and its static functions. The submodules implement the methods.
 
 mod building;
 mod cases;
@@ -13,11 +10,11 @@ mod searching;
 use super::support::{argument, natives};
 use crate::data::value::Value;
 use crate::error::Trap;
+use crate::legacy_messages::revised;
 use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::text::Text;
 
-/// The families of this folder.
 pub(super) static FAMILIES: [&Family; 7] = [
     &FAMILY,
     &building::FAMILY,
@@ -39,7 +36,7 @@ static FAMILY: Family = Family {
     constants: &[],
 };
 
-/// The receiver of a method as text; `undefined` and `null` are an error.
+/// Converts the receiver to a string. Throws for `undefined` and `null`.
 pub(super) fn receiver_text<'p>(
     machine: &mut Machine<'p>,
     receiver: &Value<'p>,
@@ -49,8 +46,13 @@ pub(super) fn receiver_text<'p>(
         return Ok(text);
     }
     if receiver.is_nullish() {
-        let what = machine.describe(receiver);
-        return Err(machine.type_error(format!("`{method}` needs a text, not {what}")));
+        let found = machine.describe(receiver);
+        let message = revised!(
+            machine.semantics,
+            string_receiver(method, found),
+            "`{method}` needs a string, not {found}"
+        );
+        return Err(machine.type_error(message));
     }
     let text = machine.to_text(receiver)?;
     Ok(machine.keep_text(text))
@@ -103,7 +105,7 @@ fn from_code_point<'p>(
     machine.new_text(Text::from_units(&units))
 }
 
-/// Adds the one or two units of a code point; a surrogate is its own unit.
+/// Appends a code point as one or two units. A surrogate is one unit.
 pub(super) fn push_code_point(units: &mut Vec<u16>, code_point: u32) {
     match code_point.checked_sub(0x10000) {
         None => units.push(code_point as u16),
@@ -121,11 +123,18 @@ fn to_string<'p>(
 ) -> Result<Value<'p>, Trap> {
     match receiver.as_text() {
         Some(text) => Ok(machine.text(text.clone())),
-        None => Err(machine.type_error("`toString` of a text needs a text")),
+        None => {
+            let message = revised!(
+                machine.semantics,
+                string_to_string(),
+                "`String.prototype.toString` needs a string"
+            );
+            Err(machine.type_error(message))
+        }
     }
 }
 
-/// An argument as text.
+/// Converts an argument to a string.
 pub(super) fn text_argument<'p>(
     machine: &mut Machine<'p>,
     arguments: &[Value<'p>],

@@ -1,11 +1,12 @@
-//! `call` and `reply`: a question that waits for its answer.
+//! `call` and `reply`.
 //!
-//! A call sends a message that carries its id and waits for the reply that carries the same; other
-//! messages stay in the mailbox. All attempts of a call have one id, so an answer to an earlier attempt
-//! is an answer. A reply that nobody waits for any more is dropped with a note, which history shows.
+//! A call sends a message with a call id and waits for a reply with the same id, while other messages stay in the
+//! mailbox. All attempts of a call share the id, so a reply to an earlier attempt counts. A reply to a call that has
+//! ended is dropped and noted in history.
 
 use super::{End, Flow, Run};
-use crate::codes;
+use crate::legacy_messages::Corruption;
+
 use crate::commands::instruction::{Handle, Instruction, OperandIndex, Retry, Timeout};
 use crate::data::{Address, Data};
 use crate::error::ScriptError;
@@ -13,7 +14,7 @@ use crate::turn::{Effect, Note};
 use crate::worker::{CallId, Intent, PendingCall, Question, Slot, Target, Terms, Wait};
 
 impl Run<'_> {
-    /// Sends a question and waits for the reply.
+    /// Sends a request and waits for the reply.
     pub(super) fn ask(
         &mut self,
         target: OperandIndex,
@@ -45,8 +46,8 @@ impl Run<'_> {
         Ok(self.wait(Wait::Reply { call, timer }))
     }
 
-    /// The number of the next call. It says whether the script says what is done where there is no reply. Where not, the
-    /// call waits for a worker that may be mended, and whose dead letter is sent again.
+    /// Returns the number of the next call, with flags for whether it is retried and whether the script handles a
+    /// missing reply. A call without a handler keeps waiting, since the callee may be fixed and its dead letter resent.
     fn number_of_call(&self, timeout: Option<Timeout>, retry: Option<Retry>) -> u64 {
         if !crate::semantics::deduplicates_calls(self.semantics) {
             return self.next.calls;
@@ -77,7 +78,8 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Answers the sender of a message: its call, where it was one, else with a message. A client is sent nothing.
+    /// Replies to the sender of a message: to its call if there is one, otherwise with a plain message. A client gets a
+    /// response only if the message id is known.
     pub(super) fn reply(
         &mut self,
         handle: Handle,
@@ -107,10 +109,7 @@ impl Run<'_> {
                 self.effects.push(Effect::Respond { to, message });
                 return self.advance();
             }
-            _ => {
-                let what = "the message came from outside and has no sender that can be answered";
-                return Err(self.at_command(ScriptError::new(codes::NO_SENDER, what)));
-            }
+            _ => return Err(self.no_sender()),
         };
         self.count_send()?;
         self.effects.push(Effect::Send {
@@ -122,7 +121,7 @@ impl Run<'_> {
         self.advance()
     }
 
-    /// Keeps that a question is answered: its call would hear if it were not.
+    /// Marks a request as replied to, so that the caller is not notified of a missing reply.
     fn note_answer(&mut self, place: usize, intent: Intent) -> Result<(), ScriptError> {
         let is_answer = crate::semantics::reports_missing_replies(self.semantics)
             && matches!(intent, Intent::Answer(_));
@@ -132,7 +131,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Gives a reply to the call that waits for it.
+    /// Delivers a reply to the call that waits for it.
     pub(super) fn take_reply(
         &mut self,
         id: CallId,
@@ -146,7 +145,7 @@ impl Run<'_> {
             return self.postponed_end();
         }
         let waits = |wait: &Wait| match wait {
-            // What is marked on a call says nothing of which it is: a recording may be older than the marks.
+            // Ignore the flags: a recording may predate them.
             Wait::Reply { call, .. } => CallId::place(call.number) == CallId::place(id.number),
             Wait::Sources(knowledge) => {
                 let mut asked = knowledge.sources.iter();
@@ -179,7 +178,7 @@ impl Run<'_> {
         let Some(Instruction::ActorCall { block, timeout, .. }) =
             definition.code.instructions.get(instruction)
         else {
-            return Err(ScriptError::corrupt("it calls where there is no call"));
+            return Err(self.corrupt(Corruption::NotAtCall));
         };
         if let Data::Error(refusal) = &body {
             return self.call_refused(refusal, timeout.as_ref());
@@ -190,7 +189,7 @@ impl Run<'_> {
         Ok(None)
     }
 
-    /// How long a wait lasts at most.
+    /// Evaluates an optional timeout, in milliseconds.
     pub(super) fn time_of(&mut self, timeout: Option<Timeout>) -> Result<Option<u64>, ScriptError> {
         let time = timeout.map(|timeout| self.milliseconds(timeout.milliseconds, "a timeout"));
         time.transpose()

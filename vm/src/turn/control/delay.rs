@@ -1,12 +1,13 @@
 //! `delay`, and the timers of all waits.
 //!
-//! The host arms a timer and gives it back as an input. A timer that the worker does not wait for is
-//! ignored with a note. During a delay the mailbox keeps messages.
+//! The host arms a timer and delivers it as an input. A timer that no branch waits for is ignored with a note. Messages
+//! stay in the mailbox during a delay.
 
 use super::{End, Flow, Run};
 use crate::codes;
 use crate::commands::instruction::{Instruction, OperandIndex};
 use crate::error::ScriptError;
+use crate::legacy_messages::{Corruption, revised};
 use crate::limits::DELAY_MAX_MS;
 use crate::turn::{Effect, Note};
 use crate::worker::Wait;
@@ -19,7 +20,7 @@ impl Run<'_> {
         Ok(self.wait(Wait::Time { timer }))
     }
 
-    /// A new timer of this run.
+    /// Sets a timer and returns its number.
     pub(super) fn set_timer(&mut self, rest_ms: u64) -> u64 {
         let timer = self.next.timers;
         self.next.timers += 1;
@@ -30,27 +31,39 @@ impl Run<'_> {
         timer
     }
 
-    /// An operand that is a time in milliseconds: rounded up, and 0 where it is negative.
+    /// Evaluates a duration in milliseconds. It is rounded up, and a negative value becomes 0.
     pub(super) fn milliseconds(
         &mut self,
         milliseconds: OperandIndex,
-        needs: &str,
+        role: &str,
     ) -> Result<u64, ScriptError> {
         let value = self.evaluate(milliseconds)?;
-        let what = match value.as_number() {
+        let message = match value.as_number() {
             Some(number) if number <= 0.0 => return Ok(0),
             Some(number) if number <= DELAY_MAX_MS => return Ok(number.ceil() as u64),
-            Some(number) if number.is_nan() => "its time is NaN".to_owned(),
-            Some(_) => "its time is longer than 100 years".to_owned(),
-            None => format!("its time is {}, not a number", self.describe(&value)),
+            Some(number) if number.is_nan() => revised!(
+                self.semantics,
+                duration_nan(role),
+                "{role} needs a number of milliseconds, got NaN"
+            ),
+            Some(_) => revised!(
+                self.semantics,
+                duration_too_long(role),
+                "{role} cannot be longer than 100 years"
+            ),
+            None => {
+                let found = self.describe(&value);
+                revised!(
+                    self.semantics,
+                    duration_type(role, found),
+                    "{role} needs a number of milliseconds, got {found}"
+                )
+            }
         };
-        Err(self.at_command(ScriptError::new(
-            codes::DELAY_TIME,
-            format!("{needs} needs milliseconds from 0 to 100 years: {what}"),
-        )))
+        Err(self.at_command(ScriptError::new(codes::DELAY_TIME, message)))
     }
 
-    /// Gives a timer to the branch that waits for it.
+    /// Delivers a timer to the branch that waits for it.
     pub(super) fn take_timer(&mut self, timer: u64) -> Result<Option<End>, ScriptError> {
         let mut branches = self.next.branches.iter();
         let Some(at) = branches.position(|branch| branch.wait.timers().any(|set| set == timer))
@@ -69,7 +82,7 @@ impl Run<'_> {
                     timeout: Some(timeout),
                     ..
                 }),
-            ) => self.time_is_over(timeout.otherwise, "no message that matches came in time"),
+            ) => self.time_is_over(timeout.otherwise, &message_timeout(self.semantics)),
             (
                 Wait::Reply { call, .. },
                 Some(Instruction::ActorCall {
@@ -86,7 +99,7 @@ impl Run<'_> {
                 }),
             ) => {
                 self.effects.push(Effect::Unsubscribe { watch });
-                self.time_is_over(timeout.otherwise, "no value that matches came in time")
+                self.time_is_over(timeout.otherwise, &value_timeout(self.semantics))
             }
             (
                 Wait::Reply { .. },
@@ -95,7 +108,7 @@ impl Run<'_> {
                 }),
             ) => {
                 self.give_up_child(*child)?;
-                self.time_is_over(*otherwise, "the child did not end in time")
+                self.time_is_over(*otherwise, &child_timeout(self.semantics))
             }
             (Wait::Sources(knowledge), Some(Instruction::React { function })) => {
                 return self.tick(knowledge, timer, *function);
@@ -104,8 +117,32 @@ impl Run<'_> {
                 self.branch_mut().instruction += 1;
                 Ok(None)
             }
-            _ => Err(ScriptError::corrupt("a timer of a wait that has none")),
+            _ => Err(self.corrupt(Corruption::UnexpectedTimer)),
         };
         taken.or_else(|error| self.raise(error, false))
     }
+}
+
+fn message_timeout(semantics: u32) -> String {
+    revised!(
+        semantics,
+        message_timeout(),
+        "timed out waiting for a matching message"
+    )
+}
+
+fn value_timeout(semantics: u32) -> String {
+    revised!(
+        semantics,
+        value_timeout(),
+        "timed out waiting for a matching value"
+    )
+}
+
+fn child_timeout(semantics: u32) -> String {
+    revised!(
+        semantics,
+        child_timeout(),
+        "timed out waiting for the child to end"
+    )
 }

@@ -1,8 +1,7 @@
-//! `forEach` with several items at a time: each has a branch of its own.
+//! Concurrent `forEach`, which runs each item in its own branch.
 //!
-//! The branch that opens them waits at its join. It begins the next item where there is room, in the order of the
-//! array; when all have ended, it goes on with what they gave. Whatever else leaves the block cancels the branches in
-//! it, as those of a `parallel`.
+//! The parent waits at the join. It starts items in array order as capacity allows, and continues with their results
+//! once all have ended. Any other exit from the block cancels its branches, as in `parallel`.
 
 use std::mem;
 
@@ -12,12 +11,13 @@ use super::{Flow, Run};
 use crate::commands::instruction::{BlockIndex, BlockKind, OperandIndex};
 use crate::data::Data;
 use crate::error::ScriptError;
+use crate::legacy_messages::Corruption;
 use crate::limits::Limit;
 use crate::machine::freeze::Purpose;
 use crate::worker::{Asked, Branch, Leaving, Slot, Wait};
 
 impl Run<'_> {
-    /// Opens a block for the items of an array. Its join begins them.
+    /// Enters the block of a concurrent loop. Its join instruction starts the items.
     pub(super) fn enter_items(
         &mut self,
         block: BlockIndex,
@@ -28,7 +28,7 @@ impl Run<'_> {
         self.enter(block, Some(Slot::Results { items, next: 0 }))
     }
 
-    /// Begins the next item, waits for those that run, or goes on behind all of them.
+    /// Starts the next item, waits for running items, or continues after the last one.
     pub(super) fn join_items(
         &mut self,
         block: BlockIndex,
@@ -39,11 +39,11 @@ impl Run<'_> {
             at_most, results, ..
         } = definition.kind
         else {
-            return Err(not_open());
+            return Err(self.corrupt(Corruption::ConcurrentLoopNotOpen));
         };
         let running = self.branches_of(self.current);
         let Some(Slot::Results { items, next }) = self.slot_mut(definition.base as usize)? else {
-            return Err(not_open());
+            return Err(self.corrupt(Corruption::ConcurrentLoopNotOpen));
         };
         if running < at_most as usize
             && let Some(value) = items.get_mut(*next as usize)
@@ -61,9 +61,8 @@ impl Run<'_> {
         let Some(results) = results else {
             return Ok(Flow::Next);
         };
-        let limits = self.functions.limits();
-        let body = Data::array(given)
-            .map_err(|_| self.at_command(ScriptError::limit(Limit::ValueDepth, limits)))?;
+
+        let body = Data::array(given).map_err(|_| self.limit_exceeded(Limit::ValueDepth))?;
         let slot = Slot::Message {
             body,
             sender: Data::Undefined,
@@ -72,7 +71,7 @@ impl Run<'_> {
         self.enter(results, Some(slot))
     }
 
-    /// Opens the branch of an item, behind those of the items before it.
+    /// Creates the branch of an item, after those of earlier items.
     fn begin_item(&mut self, item: BlockIndex, value: Data, at: u32) -> Result<(), ScriptError> {
         let (identity, place) = (self.identity, self.known_place());
         let asked = match self.input {
@@ -94,7 +93,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// An item has ended, perhaps in the middle of it: what it gives is kept, and there is room for the next.
+    /// Evaluates the result of an item and ends its branch, possibly early.
     pub(super) fn end_item(
         &mut self,
         block: BlockIndex,
@@ -115,32 +114,33 @@ impl Run<'_> {
         self.leave_item(block, given)
     }
 
-    /// The branch of an item has ended with a value.
+    /// Stores the result of an item, removes its branch and wakes the parent.
     pub(super) fn leave_item(
         &mut self,
         block: BlockIndex,
         given: Data,
     ) -> Result<Flow, ScriptError> {
         let Some(Slot::Item { at, .. }) = self.slot(self.block(block)?.base as usize)? else {
-            return Err(not_open());
+            return Err(self.corrupt(Corruption::ConcurrentLoopNotOpen));
         };
         let at = *at as usize;
         self.leave(block)?;
         let Some(parent) = self.branch().parent else {
-            return Err(not_open());
+            return Err(self.corrupt(Corruption::ConcurrentLoopNotOpen));
         };
         self.remove(self.current, self.current + 1);
         self.make_current(parent as usize)?;
-        let opened = self.branch().frames.last().copied().ok_or_else(not_open)?;
+        let opened = self
+            .branch()
+            .frames
+            .last()
+            .copied()
+            .ok_or_else(|| self.corrupt(Corruption::ConcurrentLoopNotOpen))?;
         match self.slot_mut(self.block(opened)?.base as usize)? {
             Some(Slot::Results { items, .. }) if at < items.len() => items[at] = given,
-            _ => return Err(not_open()),
+            _ => return Err(self.corrupt(Corruption::ConcurrentLoopNotOpen)),
         }
         self.branch_mut().wait = Wait::Ready;
         Ok(Flow::Next)
     }
-}
-
-fn not_open() -> ScriptError {
-    ScriptError::corrupt("items run that nothing has opened")
 }

@@ -1,10 +1,10 @@
-//! Operands: constants, addresses, refs and literals with such parts, resolved when a command runs.
+//! Evaluates the operands of commands: constants, addresses, refs, and literals that contain them.
 //!
-//! What comes out of state or a message is never resolved again. Depth is bounded when a program is
-//! made or decoded.
+//! Values read from state or messages are never evaluated again. Verification bounds the depth of operands.
 
 use super::Run;
 use crate::commands::instruction::{Handle, Operand, OperandIndex};
+use crate::legacy_messages::{Corruption, revised};
 use smallvec::SmallVec;
 
 use crate::codes;
@@ -15,22 +15,21 @@ use crate::error::ScriptError;
 use crate::limits::Limit;
 use crate::machine::freeze::Purpose;
 use crate::machine::host::Host;
-use crate::worker::{Slot, gate_of, item_of, key_text};
+use crate::worker::{Slot, gate_of, item_of, key_text_for};
 
-/// Whether a constant has no symbolic addresses that are replaced where it is used.
+/// Returns whether a constant can be used without resolving symbolic addresses. A function resolves its own when it
+/// runs.
 fn is_settled(value: &Data) -> bool {
     !value.has_symbolic() || matches!(value, Data::Function(_))
 }
 
 impl<'a> Run<'a> {
-    /// The value of an operand of the current instruction.
+    /// Evaluates an operand of the current instruction.
     pub(super) fn evaluate(&mut self, operand: OperandIndex) -> Result<Value<'a>, ScriptError> {
         let definition = self.definition;
         let operand = definition.code.operands.get(operand.0 as usize);
-        let data = match operand
-            .ok_or_else(|| ScriptError::corrupt("an operand is not in the program"))?
-        {
-            // As it stands in the program.
+        let data = match operand.ok_or_else(|| self.corrupt(Corruption::OperandOutOfRange))? {
+            // Borrowed from the program, without a copy.
             Operand::Value(value) if is_settled(value) => return Ok(Value::of(value)),
             Operand::Value(value) => self.resolve_symbolic(value)?,
             Operand::Myself => self.symbolic(Symbolic::Itself)?,
@@ -80,7 +79,7 @@ impl<'a> Run<'a> {
         Ok(self.functions.value(data))
     }
 
-    /// A time that is written as a text in milliseconds; what else it is, is judged where it is used.
+    /// Converts a duration string to milliseconds. Other values are validated where they are used.
     fn in_milliseconds(&self, time: Value<'a>) -> Result<Value<'a>, ScriptError> {
         let Some(text) = time.as_text() else {
             return Ok(time);
@@ -88,9 +87,11 @@ impl<'a> Run<'a> {
         if let Some(time_ms) = text.as_ascii().and_then(duration_ms) {
             return Ok(Value::number(time_ms as f64));
         }
-        let what = format!(
-            "{} is no time: write milliseconds, or {DURATION_FORMS}",
-            self.describe(&time)
+        let found = self.describe(&time);
+        let what = revised!(
+            self.semantics,
+            duration_string(found),
+            "{found} is not a valid duration; expected milliseconds or a string such as {DURATION_FORMS}"
         );
         Err(self.at_command(ScriptError::new(codes::DELAY_TIME, what)))
     }
@@ -107,13 +108,10 @@ impl<'a> Run<'a> {
     }
 
     fn too_deep(&self) -> ScriptError {
-        self.at_command(ScriptError::limit(
-            Limit::ValueDepth,
-            self.functions.limits(),
-        ))
+        self.limit_exceeded(Limit::ValueDepth)
     }
 
-    /// Calls a script function; an error says which command it was called for.
+    /// Calls a script function, adding the current command to the stack of any error.
     pub(super) fn call(
         &mut self,
         function: &Value<'a>,
@@ -124,7 +122,7 @@ impl<'a> Run<'a> {
             .map_err(|error| self.at_command(error))
     }
 
-    /// Makes data of a value that outlives the turn.
+    /// Converts a value to immutable data.
     pub(super) fn freeze(
         &mut self,
         value: &Value<'a>,
@@ -135,7 +133,7 @@ impl<'a> Run<'a> {
             .map_err(|error| self.at_command(error))
     }
 
-    /// A value in an error message.
+    /// Describes a value for an error message.
     pub(super) fn describe(&self, value: &Value<'a>) -> String {
         match value.as_data() {
             Some(data) => describe(&data),
@@ -143,7 +141,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// The value of an operand that has to be a function.
+    /// Evaluates an operand that must be a function.
     pub(super) fn function(
         &mut self,
         operand: OperandIndex,
@@ -153,23 +151,24 @@ impl<'a> Run<'a> {
         if value.is_function() {
             return Ok(value);
         }
-        let what = format!(
-            "{role} has to be a function, got {}: a ref may stand for one, whose combiner returns it \
-             (`computeState([m], m => state => …)`)",
-            self.describe(&value)
+        let found = self.describe(&value);
+        let what = revised!(
+            self.semantics,
+            not_a_function(role, found),
+            "{role} must be a function, got {found}; a ref must compute a function, as in `computeState([m], m => state => …)`"
         );
         Err(self.at_command(ScriptError::new(codes::NOT_A_FUNCTION, what)))
     }
 
     pub(super) fn key(&self, value: &Value<'a>) -> Result<String, ScriptError> {
         let key = match value.as_data() {
-            Some(data) => key_text(&data),
-            None => Err(ScriptError::bad_key(&self.describe(value))),
+            Some(data) => key_text_for(&data, self.semantics),
+            None => Err(ScriptError::bad_key(&self.describe(value), self.semantics)),
         };
         key.map_err(|error| self.at_command(error))
     }
 
-    /// A constant with its symbolic addresses replaced.
+    /// Resolves the symbolic addresses in a constant.
     fn resolve_symbolic(&self, value: &Data) -> Result<Data, ScriptError> {
         let host = self.functions.host();
         let resolved =
@@ -177,16 +176,22 @@ impl<'a> Run<'a> {
         resolved.map_err(|_| self.too_deep())
     }
 
-    /// The address that stands for a symbolic one in this run.
+    /// Resolves a symbolic address for this run.
     fn symbolic(&self, symbolic: Symbolic) -> Result<Data, ScriptError> {
         match self.functions.host().resolve(symbolic) {
-            Some(Data::Undefined) => {
-                let what = "the message came from outside and has no sender that can be answered";
-                Err(self.at_command(ScriptError::new(codes::NO_SENDER, what)))
-            }
+            Some(Data::Undefined) => Err(self.no_sender()),
             Some(address) => Ok(address),
             None => Err(self.closed_block()),
         }
+    }
+
+    pub(super) fn no_sender(&self) -> ScriptError {
+        let message = revised!(
+            self.semantics,
+            no_sender(),
+            "the message came from an external client and has no sender address"
+        );
+        self.at_command(ScriptError::new(codes::NO_SENDER, message))
     }
 
     fn closed_block(&self) -> ScriptError {
@@ -194,7 +199,7 @@ impl<'a> Run<'a> {
         self.at_command(ScriptError::new(codes::CLOSED_BLOCK, what))
     }
 
-    /// The current value of a state or message.
+    /// Returns the current value of a handle.
     pub(super) fn value_of(&self, handle: Handle) -> Result<Data, ScriptError> {
         match self.slot(self.slot_of(handle)?)? {
             Some(Slot::State(value) | Slot::Message { body: value, .. }) => Ok(value.clone()),
@@ -211,11 +216,11 @@ impl<'a> Run<'a> {
                 | Slot::Results { .. }
                 | Slot::Shared { .. },
             )
-            | None => Err(ScriptError::corrupt("a handle is used outside its block")),
+            | None => Err(self.corrupt(Corruption::HandleOutsideBlock)),
         }
     }
 
-    /// The place of a handle's value on the stack; an error when its block is not open.
+    /// Returns the stack position of a handle's value. Fails if its block is not open.
     pub(super) fn slot_of(&self, handle: Handle) -> Result<usize, ScriptError> {
         let block = self
             .definition

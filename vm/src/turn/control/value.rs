@@ -1,19 +1,20 @@
-//! `waitForValue`: waiting until what a source says matches, or giving up after a time.
+//! `waitForValue`, which waits until the value of a source matches a predicate.
 //!
-//! The command subscribes; what is told passes the mailbox, as a reply does. A value that does not match
-//! is passed over. An error of the source is a failure of the command.
+//! The command subscribes to the source. Updates bypass the mailbox, and those that do not match are ignored. An error
+//! from the source fails the command.
 
 use super::{End, Flow, Run};
 use crate::codes;
 use crate::commands::instruction::{Instruction, OperandIndex, Timeout};
 use crate::data::{Address, Data};
 use crate::error::ScriptError;
+use crate::legacy_messages::{Corruption, revised};
 use crate::machine::is_truthy;
 use crate::reactive::{Said, Source, Told, instance_key, result_request, state_request};
 use crate::turn::{Effect, Note};
 use crate::worker::{CallId, Slot, Wait};
 
-/// The instance that a source stands for, and what is asked of it.
+/// Returns the instance and the subscription request for a source. Clocks and effects have none.
 pub(super) fn subscription(source: Source) -> Option<(Address, Data)> {
     match source {
         Source::State { of, name } => Some((of, state_request(&name))),
@@ -26,7 +27,7 @@ pub(super) fn subscription(source: Source) -> Option<(Address, Data)> {
 }
 
 impl Run<'_> {
-    /// Subscribes to a source and waits for a value of it.
+    /// Subscribes to a source and waits for a matching value.
     pub(super) fn watch(
         &mut self,
         source: OperandIndex,
@@ -36,7 +37,11 @@ impl Run<'_> {
         let data = self.normalise(&value)?;
         let source = Source::read(&data).map_err(|error| self.at_command(error))?;
         let Some((to, request)) = subscription(source) else {
-            let what = "`waitForValue` waits for a reactive function or a state: ask a service with `call`, wait for a time with `delay`";
+            let what = revised!(
+                self.semantics,
+                unwatchable_source(),
+                "`waitForValue` needs a reactive function or a state; use `call` for a service and `delay` for a time"
+            );
             return Err(self.at_command(ScriptError::new(codes::NOT_A_SOURCE, what)));
         };
         let rest_ms = self.time_of(timeout)?;
@@ -46,7 +51,7 @@ impl Run<'_> {
         Ok(self.wait(Wait::Value { watch, timer }))
     }
 
-    /// The number of a new subscription or question, counted as a message.
+    /// Allocates the number of a subscription or request, which counts as a send.
     pub(super) fn next_watch(&mut self) -> Result<u64, ScriptError> {
         self.count_send()?;
         let watch = self.next.calls;
@@ -54,7 +59,7 @@ impl Run<'_> {
         Ok(watch)
     }
 
-    /// Gives what a source told to the branch that reads it.
+    /// Delivers a source update to the branch that subscribed to it.
     pub(super) fn take_told(
         &mut self,
         id: CallId,
@@ -100,9 +105,7 @@ impl Run<'_> {
             block, predicate, ..
         }) = definition.code.instructions.get(at)
         else {
-            return Err(ScriptError::corrupt(
-                "it waits where no value is waited for",
-            ));
+            return Err(self.corrupt(Corruption::NotAtValueWait));
         };
         self.functions
             .charge_instruction()

@@ -1,7 +1,7 @@
-//! What run-stage functions may ask: time, chance, addresses of the running worker, the console.
+//! The [`Host`] for functions that run in a turn. It provides time, randomness, addresses and the console.
 //!
-//! The machine asks, the turn answers. Chance is a generator seeded by the run id, the step and the
-//! random number that came with the input; it is not for secrets.
+//! The random generator is seeded from the run id, the step number and the input's seed. It is not suitable for
+//! secrets.
 
 use std::borrow::Cow;
 use std::cell::{Cell, RefCell};
@@ -14,40 +14,38 @@ use crate::commands::instruction::Handle;
 use crate::data::value::{HostRef, Value};
 use crate::data::{Address, Data, Symbolic};
 use crate::error::Trap;
+use crate::legacy_messages::revised;
 use crate::limits::{Limit, Limits};
 use crate::machine::Machine;
 use crate::machine::host::{Host, Misuse};
 use crate::text::Text;
 use crate::turn::TurnContext;
-use crate::worker::{Identity, Worker, key_text, outbox_of};
+use crate::worker::{Identity, Worker, key_text_for, outbox_of};
 
-/// The functions of the language at the run stage, as `HostRef::index` numbers them.
+/// The script API functions that are available at the run stage, in `HostRef::index` order.
 pub const RUN_STAGE_NAMES: [&str; 4] = ["worker", "stateOf", "effect", "clock"];
 
-/// What is wrong with any other use of them.
-const FUNCTION_ONLY: &str = "a function of the language can only be called";
-
-/// What a reactive function is given to read its sources.
+/// The `get` function that is passed to a reactive function.
 pub(super) const GET: HostRef = HostRef::new(0, 4);
 
-/// Answers the machine within one turn.
+/// The host for one turn.
 pub(crate) struct RunHost<'a> {
     now_ms: u64,
     seed: [u8; 32],
     generator: Cell<Option<[u64; 4]>>,
     identity: &'a Identity,
     outbox: RefCell<Cow<'a, Option<Address>>>,
-    /// For each value on the stack: its handle, and the address that stands for it.
+    /// The handle and the associated address of each stack value.
     slots: RefCell<SmallVec<[(Handle, Data); 4]>>,
     lines: RefCell<Vec<String>>,
     line_bytes: Cell<u64>,
     limits: &'a Limits,
-    /// While a reactive function runs: what it reads.
+    semantics: u32,
+    /// The reads of the reactive function that is running, if any.
     pub(super) reading: RefCell<Option<Reading>>,
 }
 
 impl<'a> RunHost<'a> {
-    /// For one turn of a worker.
     pub(crate) fn new(worker: &'a Worker, context: &TurnContext<'a>) -> RunHost<'a> {
         let identity = &worker.identity;
         let mut seed = [0; 32];
@@ -66,21 +64,22 @@ impl<'a> RunHost<'a> {
             lines: RefCell::new(Vec::new()),
             line_bytes: Cell::new(0),
             limits: context.limits,
+            semantics: context.semantics,
             reading: RefCell::new(None),
         }
     }
 
-    /// Says where output goes; the host publishes that of a worker without an outbox.
+    /// Sets the destination of output. Without one, the run is a root and its host publishes the output.
     pub(crate) fn set_outbox(&self, outbox: Option<Address>) {
         *self.outbox.borrow_mut() = Cow::Owned(outbox);
     }
 
-    /// A block with a value was opened.
+    /// Registers the address of a block that was entered.
     pub(crate) fn push_slot(&self, handle: Handle, address: Data) {
         self.slots.borrow_mut().push((handle, address));
     }
 
-    /// The value of an open block has another address.
+    /// Replaces the address of an open block.
     pub(crate) fn replace_slot(&self, handle: Handle, address: Data) {
         let mut slots = self.slots.borrow_mut();
         let known = slots.iter_mut().rfind(|(known, _)| *known == handle);
@@ -89,12 +88,12 @@ impl<'a> RunHost<'a> {
         }
     }
 
-    /// Blocks were left until so many values are on the stack.
+    /// Drops the addresses of blocks that were left, keeping the first `count`.
     pub(crate) fn truncate_slots(&self, count: usize) {
         self.slots.borrow_mut().truncate(count);
     }
 
-    /// The lines written to the console.
+    /// Takes the lines written to the console.
     pub(crate) fn take_lines(&self) -> Vec<String> {
         std::mem::take(&mut self.lines.borrow_mut())
     }
@@ -106,15 +105,19 @@ impl<'p> Host<'p> for RunHost<'_> {
             let index = index as u32;
             return Ok(Value::Host(HostRef::new(0, index)));
         }
-        let what = format!(
-            "`{name}` makes a command, and commands are made when a worker is deployed: a function that runs later cannot make one"
+        let what = revised!(
+            self.semantics,
+            command_at_run_time(name),
+            "`{name}` creates a command, which is possible only at deployment, not in a run-time function"
         );
         Err(Trap::fatal(codes::STAGE, what))
     }
 
     fn shorthand(&self, _: &mut Machine<'p>, name: &Text) -> Result<Value<'p>, Trap> {
-        let what = format!(
-            "`{name}` stands for a message only where commands are made, not in a function that runs later"
+        let what = revised!(
+            self.semantics,
+            shorthand_at_run_time(name),
+            "`{name}` refers to a message only in the arguments of a command, not in a run-time function"
         );
         Err(Trap::fatal(codes::STAGE, what))
     }
@@ -144,11 +147,11 @@ impl<'p> Host<'p> for RunHost<'_> {
     }
 
     fn property(&self, machine: &mut Machine<'p>, _: HostRef, _: &Text) -> Result<Value<'p>, Trap> {
-        Err(machine.type_error(FUNCTION_ONLY))
+        Err(only_callable(machine))
     }
 
     fn misuse(&self, machine: &mut Machine<'p>, _: HostRef, _: Misuse) -> Trap {
-        machine.type_error(FUNCTION_ONLY)
+        only_callable(machine)
     }
 
     fn resolve(&self, symbolic: Symbolic) -> Option<Data> {
@@ -173,15 +176,26 @@ impl<'p> Host<'p> for RunHost<'_> {
     }
 
     fn now_ms(&self) -> Result<f64, Trap> {
-        self.impure("time", "read `get(clock(1000))`")?;
+        if self.is_reactive() {
+            let message = revised!(
+                self.semantics,
+                reactive_time(),
+                "a reactive function cannot read the time directly; use `get(clock(1000))`"
+            );
+            return Err(Trap::fatal(codes::IMPURE, message));
+        }
         Ok(self.now_ms as f64)
     }
 
     fn random_bits(&self) -> Result<u64, Trap> {
-        self.impure(
-            "chance",
-            "keep a random number in the state of a worker and read that",
-        )?;
+        if self.is_reactive() {
+            let message = revised!(
+                self.semantics,
+                reactive_randomness(),
+                "a reactive function cannot use randomness; store a random number in a worker's state and read that"
+            );
+            return Err(Trap::fatal(codes::IMPURE, message));
+        }
         let mut state = self.generator.get().unwrap_or_else(|| seeded(&self.seed));
         let bits = next_bits(&mut state);
         self.generator.set(Some(state));
@@ -195,29 +209,53 @@ impl<'p> Host<'p> for RunHost<'_> {
         if bytes <= self.limits.turn_console_bytes {
             self.lines.borrow_mut().push(line);
         } else if !was_full {
-            let what = Limit::TurnConsoleBytes.message(self.limits);
-            self.lines
-                .borrow_mut()
-                .push(format!("(the rest is left out: {what})"));
+            let limit = Limit::TurnConsoleBytes.message_for(self.limits, self.semantics);
+            let line = revised!(
+                self.semantics,
+                console_truncated(limit),
+                "(output truncated; {limit})"
+            );
+            self.lines.borrow_mut().push(line);
         }
     }
 }
 
-/// `worker("Name", key?)` of a running worker.
+fn only_callable(machine: &mut Machine<'_>) -> Trap {
+    let message = revised!(
+        machine.semantics,
+        only_callable(),
+        "a script API function can only be called, not used as a value"
+    );
+    machine.type_error(message)
+}
+
+/// Implements `worker("Name", key?)` at the run stage.
 fn worker<'p>(machine: &mut Machine<'p>, arguments: &[Value<'p>]) -> Result<Value<'p>, Trap> {
     let name = match arguments.first().and_then(Value::as_text) {
         Some(name) if !name.is_empty() => name.to_string(),
         _ => {
-            return Err(machine.type_error("`worker` needs a name, a string that is not empty"));
+            let message = revised!(
+                machine.semantics,
+                worker_name(),
+                "the name passed to `worker` must be a non-empty string"
+            );
+            return Err(machine.type_error(message));
         }
     };
     let key = match arguments.get(1) {
         None | Some(Value::Undefined) => None,
-        Some(key) => match key.as_data().map(|key| key_text(&key)) {
+        Some(key) => match key
+            .as_data()
+            .map(|key| key_text_for(&key, machine.semantics))
+        {
             Some(Ok(key)) => Some(key),
             Some(Err(error)) => return Err(machine.type_error(error.message)),
             None => {
-                let what = "a key has to be a string that is not empty or an integer";
+                let what = revised!(
+                    machine.semantics,
+                    mutable_key(),
+                    "a key must be a non-empty string or an integer"
+                );
                 return Err(machine.type_error(what));
             }
         },
@@ -225,7 +263,7 @@ fn worker<'p>(machine: &mut Machine<'p>, arguments: &[Value<'p>]) -> Result<Valu
     Ok(machine.value(Data::from(Address { name, key })))
 }
 
-/// Four words of state from the seed, by BLAKE3.
+/// Derives the generator state from a seed with BLAKE3.
 fn seeded(seed: &[u8; 32]) -> [u64; 4] {
     let hash = blake3::keyed_hash(seed, b"troupe chance 1");
     let mut state = [0; 4];

@@ -1,7 +1,6 @@
-//! The option `labels` of `act`: short texts that an instance is found by, made of its state.
+//! The `labels` option of `act`, which derives searchable strings from an instance's state.
 //!
-//! Before it: the end of a turn. After it: the host, which keeps them and finds instances by them.
-//! Guarantees: without time and chance; a function that fails costs no turn.
+//! The host evaluates it after a turn, without time or randomness. An error in the function does not fail the turn.
 
 use std::collections::BTreeMap;
 
@@ -10,44 +9,55 @@ use crate::codes;
 use crate::commands::instruction::Instruction;
 use crate::data::{Data, describe};
 use crate::error::ScriptError;
+use crate::legacy_messages::revised;
 use crate::limits::Limits;
 use crate::machine::freeze::Purpose;
 use crate::program::{Program, WorkerDefinition};
 use crate::worker::Worker;
 
-/// What an instance is found by: names with values.
+/// The labels of an instance, by name.
 pub type Labels = BTreeMap<String, String>;
 
-/// Labels of an instance at most.
+/// The maximum number of labels per instance.
 const LABELS_MAX: usize = 16;
 
-/// Bytes of a name, and of a value, at most.
+/// The maximum length of a label's name or value.
 const LABEL_BYTES_MAX: usize = 256;
 
 impl Worker {
-    /// The labels by which others find the worker, as its state has them now; `left` is the state whose block the last turn
-    /// has left. None where the worker has none, or no state that would change them.
+    /// Computes the labels from the outermost state, or from `left` if the last turn left that state's block. Returns
+    /// `None` if the worker has no `labels` option or there is no state.
     pub fn labels(
         &self,
         program: &Program,
         left: Option<&Data>,
         limits: &Limits,
+        semantics: u32,
     ) -> Option<Result<Labels, ScriptError>> {
         let function = program.definition(self.definition)?.labels()?;
         let state = self.open_states().into_iter().next();
         let state = state.or_else(|| left.cloned())?;
-        let said = compute(program, function, &[state], Purpose::Message, limits);
-        Some(said.and_then(|said| labels_of(&said)))
+        let said = compute(
+            program,
+            function,
+            &[state],
+            Purpose::Message,
+            limits,
+            semantics,
+        );
+        Some(said.and_then(|said| labels_of(&said, semantics)))
     }
 }
 
-/// What a function has said, as labels.
-fn labels_of(said: &Data) -> Result<Labels, ScriptError> {
+/// Validates the result of a `labels` function.
+fn labels_of(said: &Data, semantics: u32) -> Result<Labels, ScriptError> {
     let bad = |what: String| Err(ScriptError::new(codes::BAD_LABELS, what));
     let Data::Object(object) = said else {
         let got = describe(said);
-        return bad(format!(
-            "`labels` gives an object such as `{{ status: \"paid\" }}`, got {got}"
+        return bad(revised!(
+            semantics,
+            labels_type(got),
+            "`labels` must return an object such as `{{ status: \"paid\" }}`, got {got}"
         ));
     };
     let mut labels = Labels::new();
@@ -58,32 +68,40 @@ fn labels_of(said: &Data) -> Result<Labels, ScriptError> {
             Data::Number(_) | Data::Boolean(_) => value.to_json(),
             other => {
                 let got = describe(other);
-                return bad(format!(
-                    "the label `{name}` is a text, number or boolean, got {got}"
+                return bad(revised!(
+                    semantics,
+                    label_type(name, got),
+                    "the label `{name}` must be a string, number or boolean, got {got}"
                 ));
             }
         };
         if name.is_empty() || name.len() > LABEL_BYTES_MAX || value.len() > LABEL_BYTES_MAX {
-            return bad(format!(
-                "the label `{name}` and its value have at most {LABEL_BYTES_MAX} bytes each"
+            return bad(revised!(
+                semantics,
+                label_length(name, LABEL_BYTES_MAX),
+                "invalid label `{name}`; its name must not be empty, and its name and value can each have at most {LABEL_BYTES_MAX} bytes"
             ));
         }
         labels.insert(name.to_string(), value);
     }
     match labels.len() <= LABELS_MAX {
         true => Ok(labels),
-        false => bad(format!("an instance has at most {LABELS_MAX} labels")),
+        false => bad(revised!(
+            semantics,
+            label_count(LABELS_MAX),
+            "an instance can have at most {LABELS_MAX} labels"
+        )),
     }
 }
 
 impl WorkerDefinition {
-    /// Whether its instances are found by labels.
+    /// Returns whether it has the `labels` option.
     #[must_use]
     pub fn has_labels(&self) -> bool {
         self.labels().is_some()
     }
 
-    /// The function that gives labels by the state.
+    /// Returns its `labels` function.
     pub(crate) fn labels(&self) -> Option<&Data> {
         self.declarations()
             .find_map(|instruction| match instruction {

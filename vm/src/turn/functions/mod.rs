@@ -1,8 +1,7 @@
-//! The run stage: calls of script functions inside a turn, and what they may ask for.
+//! The run stage: calls from the command interpreter to script functions.
 //!
-//! The control level calls through it; the expression machine runs the functions. It gives them the
-//! time of the input, chance from a seed, and the addresses of the running worker, and turns traps
-//! into errors with a script stack.
+//! This module connects the function interpreter to the turn's time, randomness and addresses, and converts traps to
+//! errors with a script stack.
 
 mod get;
 mod host;
@@ -10,6 +9,7 @@ mod labels;
 mod outside;
 mod reading;
 
+use crate::builtins::NATIVES;
 use crate::commands::instruction::{Operand, OperandIndex};
 use crate::data::value::Value;
 use crate::data::{Data, PropertyTable};
@@ -17,55 +17,54 @@ use crate::error::ScriptError;
 use crate::limits::Limits;
 use crate::machine::Machine;
 use crate::machine::freeze::Purpose;
-use crate::machine::host::NoHost;
+use crate::machine::host::PureHost;
 use crate::machine::memory::Memory;
 use crate::program::{Program, WorkerDefinition};
-use crate::turn::Used;
+use crate::semantics;
+use crate::turn::{TurnContext, Used};
 
 pub use host::RUN_STAGE_NAMES;
 pub(crate) use host::RunHost;
 pub use labels::Labels;
 pub(crate) use reading::Reading;
 
-/// The functions of a program, called within one turn and metered together.
+/// The function interpreter of one turn. All calls share its limits.
 pub(crate) struct Functions<'a> {
     machine: Machine<'a>,
     host: &'a RunHost<'a>,
 }
 
 impl<'a> Functions<'a> {
-    /// Nothing used yet.
     #[inline(always)]
     pub(crate) fn new(
         program: &'a Program,
         host: &'a RunHost<'a>,
-        limits: &'a Limits,
+        context: &TurnContext<'a>,
         memory: &'a Memory,
     ) -> Functions<'a> {
+        let (limits, semantics) = (context.limits, context.semantics);
         Functions {
-            machine: Machine::new(program.code(), host, limits, memory),
+            machine: Machine::with(&NATIVES, program.code(), host, limits, memory, semantics),
             host,
         }
     }
 
-    /// What the machine asks.
     pub(crate) fn host(&self) -> &'a RunHost<'a> {
         self.host
     }
 
-    /// The limits of the turn.
     pub(crate) fn limits(&self) -> &'a Limits {
         self.machine.limits
     }
 
-    /// Counts one instruction of the control level.
+    /// Charges one control instruction.
     pub(crate) fn charge_instruction(&mut self) -> Result<(), ScriptError> {
         self.machine
             .spend(1)
             .map_err(|trap| self.machine.script_error(trap))
     }
 
-    /// Calls a function with arguments that are moved out.
+    /// Calls a function.
     pub(crate) fn call(
         &mut self,
         function: &Value<'a>,
@@ -77,17 +76,17 @@ impl<'a> Functions<'a> {
             .map_err(|trap| self.machine.script_error(trap))
     }
 
-    /// Data of the turn as a value.
+    /// Converts data to a value.
     pub(crate) fn value(&self, data: Data) -> Value<'a> {
         self.machine.value(data)
     }
 
-    /// The function that reads the sources of a reactive function.
+    /// Returns the `get` function for a reactive function.
     pub(crate) fn get(&self) -> Value<'a> {
         Value::Host(host::GET)
     }
 
-    /// Makes data of a value that outlives the turn.
+    /// Converts a value to immutable data.
     pub(crate) fn freeze(
         &mut self,
         value: &Value<'a>,
@@ -98,21 +97,19 @@ impl<'a> Functions<'a> {
             .map_err(|trap| self.machine.script_error(trap))
     }
 
-    /// Counts memory that a message takes when it is sent: the same value again and again takes it each time.
+    /// Charges memory for an outgoing message. A value that is sent repeatedly is charged each time.
     pub(crate) fn charge_bytes(&mut self, bytes: u32) -> Result<(), ScriptError> {
         self.machine
             .charge(bytes as usize)
             .map_err(|trap| self.machine.script_error(trap))
     }
 
-    /// A new array of the turn.
     pub(crate) fn new_array(&mut self, items: Vec<Value<'a>>) -> Result<Value<'a>, ScriptError> {
         self.machine
             .new_array(items)
             .map_err(|trap| self.machine.script_error(trap))
     }
 
-    /// A new object of the turn.
     pub(crate) fn new_object(
         &mut self,
         properties: PropertyTable<Value<'a>>,
@@ -122,12 +119,12 @@ impl<'a> Functions<'a> {
             .map_err(|trap| self.machine.script_error(trap))
     }
 
-    /// A value of the turn in an error message.
+    /// Describes a value for an error message.
     pub(crate) fn describe(&self, value: &Value<'a>) -> String {
         self.machine.describe(value)
     }
 
-    /// What was used, and what was written to the console.
+    /// Returns the resources used and the console output.
     pub(crate) fn finish(&mut self) -> (Used, Vec<String>) {
         let used = self.machine.used();
         let used = Used {
@@ -138,35 +135,30 @@ impl<'a> Functions<'a> {
     }
 }
 
-/// Calls a function of a script without time and chance, outside any turn.
+/// Calls a script function outside a turn, without time or randomness.
 pub(crate) fn compute(
     program: &Program,
     function: &Data,
     arguments: &[Data],
     purpose: Purpose,
     limits: &Limits,
+    semantics: u32,
 ) -> Result<Data, ScriptError> {
     let memory = program.spare.take();
-    let value = compute_in(&memory, program, (function, arguments), purpose, limits);
+    let value = {
+        let host = PureHost(semantics);
+        let mut machine =
+            Machine::with(&NATIVES, program.code(), &host, limits, &memory, semantics);
+        let arguments: Vec<Value<'_>> = arguments.iter().map(Value::of).collect();
+        let called = machine.call(&Value::of(function), &arguments);
+        let value = called.and_then(|value| machine.freeze(&value, purpose));
+        value.map_err(|trap| machine.script_error(trap))
+    };
     program.spare.give_back(memory);
     value
 }
 
-fn compute_in(
-    memory: &Memory,
-    program: &Program,
-    (function, arguments): (&Data, &[Data]),
-    purpose: Purpose,
-    limits: &Limits,
-) -> Result<Data, ScriptError> {
-    let mut machine = Machine::new(program.code(), &NoHost, limits, memory);
-    let arguments: Vec<Value<'_>> = arguments.iter().map(Value::of).collect();
-    let called = machine.call(&Value::of(function), &arguments);
-    let value = called.and_then(|value| machine.freeze(&value, purpose));
-    value.map_err(|trap| machine.script_error(trap))
-}
-
-/// What a state begins with; none where its initialiser needs what only a running worker has, or fails.
+/// Returns the initial value of a state, or `None` if its initialiser fails or needs a running instance.
 pub(crate) fn initial_state(
     program: &Program,
     worker: &WorkerDefinition,
@@ -176,5 +168,13 @@ pub(crate) fn initial_state(
     let Some(Operand::Value(function)) = worker.code.operands.get(initial.0 as usize) else {
         return None;
     };
-    compute(program, function, &[], Purpose::State, limits).ok()
+    compute(
+        program,
+        function,
+        &[],
+        Purpose::State,
+        limits,
+        semantics::LATEST,
+    )
+    .ok()
 }

@@ -1,32 +1,30 @@
-//! What is known of the sources of a reactive function while it runs, and the functions that make sources.
-//!
-//! Before: `control/react`, and calls by scripts. After: `get`, which reads what is known, and says what was read.
+//! Tracks which sources a reactive function reads, and implements the functions that create sources at the run stage.
 
 use std::collections::BTreeMap;
 
 use crate::data::value::Value;
 use crate::data::{Address, Data};
 use crate::error::Trap;
+use crate::legacy_messages::revised;
 use crate::machine::Machine;
 use crate::reactive::{
     self, Knowledge, Said, clock_source, effect_source, result_source, state_source,
 };
 use crate::text::Text;
 
-/// The sources of one run of a reactive function.
+/// The sources during one evaluation of a reactive function.
 #[derive(Debug, Default)]
 pub(crate) struct Reading {
-    /// Places of the known sources, by their encoding.
+    /// The index of each stored source, by its encoding.
     places: BTreeMap<Vec<u8>, usize>,
     said: Vec<Option<Said>>,
-    /// Which of them were read.
+    /// Whether each source was read.
     pub(crate) read: Vec<bool>,
-    /// The source at which it stopped, because nothing is known of it.
+    /// The source without a value at which the evaluation stopped.
     pub(crate) missing: Option<Data>,
 }
 
 impl Reading {
-    /// Nothing read yet.
     pub(crate) fn of(knowledge: &Knowledge) -> Reading {
         let known = knowledge.sources.iter();
         let places = known
@@ -57,7 +55,7 @@ impl Reading {
     }
 }
 
-/// `stateOf(address, name)` of a running worker.
+/// Implements `stateOf(address, name)`.
 pub(super) fn state_of<'p>(
     machine: &mut Machine<'p>,
     arguments: &[Value<'p>],
@@ -65,14 +63,17 @@ pub(super) fn state_of<'p>(
     let of = address(machine, arguments, "stateOf")?;
     let name = arguments.get(1).cloned().unwrap_or(Value::Undefined);
     if name.as_text().is_none_or(Text::is_empty) {
-        return Err(machine.type_error(
-            "`stateOf` needs the name that `as` gave a state: `stateOf(worker(\"Account\", id), \"balance\")`",
-        ));
+        let message = revised!(
+            machine.semantics,
+            state_name(),
+            "`stateOf` needs the `as` name of a state, as in `stateOf(worker(\"Account\", id), \"balance\")`"
+        );
+        return Err(machine.type_error(message));
     }
     state_source(machine, of, name)
 }
 
-/// `effect(Service, request)` of a running worker.
+/// Implements `effect(Service, request)`.
 pub(super) fn effect<'p>(
     machine: &mut Machine<'p>,
     arguments: &[Value<'p>],
@@ -82,7 +83,7 @@ pub(super) fn effect<'p>(
     effect_source(machine, of, request)
 }
 
-/// `clock(ms)` of a running worker.
+/// Implements `clock(ms)`.
 pub(super) fn clock<'p>(
     machine: &mut Machine<'p>,
     arguments: &[Value<'p>],
@@ -91,22 +92,29 @@ pub(super) fn clock<'p>(
     match period.as_number() {
         Some(number) if reactive::is_period(number) => clock_source(machine, period),
         _ => {
-            let got = machine.describe(&period);
-            Err(machine.range_error(format!(
-                "`clock` needs whole milliseconds, 100 at least, got {got}"
-            )))
+            let found = machine.describe(&period);
+            let message = revised!(
+                machine.semantics,
+                clock_period(found),
+                "`clock` needs an integer period of at least 100 milliseconds, got {found}"
+            );
+            Err(machine.range_error(message))
         }
     }
 }
 
-/// What a call of a reactive function is: a source.
+/// Returns the source for a call to a reactive function.
 pub(super) fn result_of<'p>(
     machine: &mut Machine<'p>,
     of: &Address,
     arguments: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
     if of.key.is_some() {
-        let what = format!("{of} is the address of an instance, which is no function");
+        let what = revised!(
+            machine.semantics,
+            instance_called(of),
+            "{of} is the address of an instance, not a reactive function"
+        );
         return Err(machine.type_error(what));
     }
     let of = machine.value(Data::from(of.clone()));
