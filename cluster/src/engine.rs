@@ -50,13 +50,20 @@ pub trait Program: Send + Sync {
         worker: &str,
         body: &Body,
         limits: &vm::limits::Limits,
+        semantics: u32,
     ) -> Result<String, Failure>;
 
     /// Returns the backoff in milliseconds before restart number `failures`, or `None` if the worker stays failed.
     fn rest_after_ms(&self, worker: &str, failures: u32) -> Option<u64>;
 
     /// Returns whether this error prevents a restart, regardless of the worker's backoff.
-    fn gives_up(&self, _worker: &str, _thrown: &Thrown, _limits: &vm::limits::Limits) -> bool {
+    fn gives_up(
+        &self,
+        _worker: &str,
+        _thrown: &Thrown,
+        _limits: &vm::limits::Limits,
+        _semantics: u32,
+    ) -> bool {
         false
     }
 
@@ -203,7 +210,7 @@ pub trait Run: Send {
     fn kept_states(&self) -> Vec<KeptState>;
 
     /// Returns the value that readers of `part` receive, or `None` if the run is not readable.
-    fn told(&self, _part: &Part, _limits: &vm::limits::Limits) -> Option<Body> {
+    fn told(&self, _part: &Part, _limits: &vm::limits::Limits, _semantics: u32) -> Option<Body> {
         None
     }
 
@@ -211,7 +218,7 @@ pub trait Run: Send {
     ///
     /// Call it once after each turn: it uses data that exists only in memory, which a run restored from the store
     /// lacks.
-    fn labels(&mut self, limits: &vm::limits::Limits) -> Option<LabelsRecord>;
+    fn labels(&mut self, limits: &vm::limits::Limits, semantics: u32) -> Option<LabelsRecord>;
 
     /// Lets an engine downcast its own runs.
     fn as_any(&self) -> &dyn std::any::Any;

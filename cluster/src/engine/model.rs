@@ -132,6 +132,7 @@ impl Program for ModelProgram {
         _worker: &str,
         body: &Body,
         _limits: &vm::limits::Limits,
+        _semantics: u32,
     ) -> Result<String, Failure> {
         match read(body)?.first() {
             Some(Do::Key(key)) => Ok(key.clone()),
@@ -398,7 +399,7 @@ impl Run for ModelRun {
         vec![KeptState { name: None, value }]
     }
 
-    fn labels(&mut self, _: &vm::limits::Limits) -> Option<LabelsRecord> {
+    fn labels(&mut self, _: &vm::limits::Limits, _semantics: u32) -> Option<LabelsRecord> {
         None
     }
 

@@ -109,12 +109,18 @@ impl Program for Script {
         exported.map(|worker| worker.name.clone()).collect()
     }
 
-    fn key_of(&self, worker: &str, body: &Body, limits: &Limits) -> Result<String, Failure> {
+    fn key_of(
+        &self,
+        worker: &str,
+        body: &Body,
+        limits: &Limits,
+        semantics: u32,
+    ) -> Result<String, Failure> {
         let message = body
             .data()
             .map_err(|error| Failure::new(codes::BAD_BODY, error.to_string()))?;
         self.0
-            .key_of(worker, &message, limits)
+            .key_for(worker, &message, limits, semantics)
             .map_err(|error| failure(&error))
     }
 
@@ -126,14 +132,14 @@ impl Program for Script {
             .rest_after_ms(failures)
     }
 
-    fn gives_up(&self, worker: &str, thrown: &Thrown, limits: &Limits) -> bool {
+    fn gives_up(&self, worker: &str, thrown: &Thrown, limits: &Limits, semantics: u32) -> bool {
         let error = vm::ScriptError {
             code: thrown.failure.code.clone(),
             message: thrown.failure.message.clone(),
             stack: Vec::new(),
             value: thrown.value.clone(),
         };
-        self.0.gives_up(worker, &error, limits)
+        self.0.gives_up(worker, &error, limits, semantics)
     }
 
     fn schedule(&self, worker: &str) -> Option<&vm::schedule::Schedule> {
@@ -274,17 +280,20 @@ impl Run for ScriptRun {
             .collect()
     }
 
-    fn told(&self, part: &Part, limits: &Limits) -> Option<Body> {
+    fn told(&self, part: &Part, limits: &Limits, semantics: u32) -> Option<Body> {
         Some(Body::from_data(self.worker.told(
             &self.program,
             part,
             limits,
+            semantics,
         )))
     }
 
-    fn labels(&mut self, limits: &Limits) -> Option<LabelsRecord> {
+    fn labels(&mut self, limits: &Limits, semantics: u32) -> Option<LabelsRecord> {
         let left = self.left.take();
-        let said = self.worker.labels(&self.program, left.as_ref(), limits)?;
+        let said = self
+            .worker
+            .labels(&self.program, left.as_ref(), limits, semantics)?;
         Some(match said {
             Ok(labels) => LabelsRecord {
                 labels,

@@ -227,7 +227,9 @@ impl Actor {
         let name = self.worker.name();
         let worker = self.program.worker(name);
         worker.is_some_and(|worker| worker.options.restart.policy == RestartPolicy::OnFailure)
-            && !self.program.gives_up(name, error, limits)
+            && !self
+                .program
+                .gives_up(name, error, limits, vm::semantics::LATEST)
     }
 }
 

@@ -141,16 +141,22 @@ impl Program for Recorded {
         self.script.exported()
     }
 
-    fn key_of(&self, worker: &str, body: &Body, limits: &Limits) -> Result<String, Failure> {
-        self.script.key_of(worker, body, limits)
+    fn key_of(
+        &self,
+        worker: &str,
+        body: &Body,
+        limits: &Limits,
+        semantics: u32,
+    ) -> Result<String, Failure> {
+        self.script.key_of(worker, body, limits, semantics)
     }
 
     fn rest_after_ms(&self, worker: &str, failures: u32) -> Option<u64> {
         self.script.rest_after_ms(worker, failures)
     }
 
-    fn gives_up(&self, worker: &str, thrown: &Thrown, limits: &Limits) -> bool {
-        self.script.gives_up(worker, thrown, limits)
+    fn gives_up(&self, worker: &str, thrown: &Thrown, limits: &Limits, semantics: u32) -> bool {
+        self.script.gives_up(worker, thrown, limits, semantics)
     }
 
     /// Scheduled starts are already in the recording.
@@ -325,12 +331,12 @@ impl Run for RecordedRun {
         inner.map_or_else(Vec::new, |run| run.kept_states())
     }
 
-    fn told(&self, part: &Part, limits: &Limits) -> Option<Body> {
-        self.inner.as_ref()?.told(part, limits)
+    fn told(&self, part: &Part, limits: &Limits, semantics: u32) -> Option<Body> {
+        self.inner.as_ref()?.told(part, limits, semantics)
     }
 
-    fn labels(&mut self, limits: &Limits) -> Option<LabelsRecord> {
-        self.inner.as_mut()?.labels(limits)
+    fn labels(&mut self, limits: &Limits, semantics: u32) -> Option<LabelsRecord> {
+        self.inner.as_mut()?.labels(limits, semantics)
     }
 
     fn as_any(&self) -> &dyn Any {

@@ -69,9 +69,15 @@ impl Program for Tested {
         script.map_or_else(Vec::new, |script| script.exported())
     }
 
-    fn key_of(&self, worker: &str, body: &Body, limits: &Limits) -> Result<String, Failure> {
+    fn key_of(
+        &self,
+        worker: &str,
+        body: &Body,
+        limits: &Limits,
+        semantics: u32,
+    ) -> Result<String, Failure> {
         match &self.script {
-            Some(script) => script.key_of(worker, body, limits),
+            Some(script) => script.key_of(worker, body, limits, semantics),
             None => Err(Failure::new(
                 cluster::codes::KEY_FAILED,
                 "a stand-in has no keys",
@@ -83,9 +89,9 @@ impl Program for Tested {
         self.script.as_ref()?.rest_after_ms(worker, failures)
     }
 
-    fn gives_up(&self, worker: &str, thrown: &Thrown, limits: &Limits) -> bool {
+    fn gives_up(&self, worker: &str, thrown: &Thrown, limits: &Limits, semantics: u32) -> bool {
         let script = self.script.as_ref();
-        script.is_some_and(|script| script.gives_up(worker, thrown, limits))
+        script.is_some_and(|script| script.gives_up(worker, thrown, limits, semantics))
     }
 
     fn schedule(&self, worker: &str) -> Option<&Schedule> {
@@ -255,16 +261,16 @@ impl Run for TestedRun {
         }
     }
 
-    fn told(&self, part: &Part, limits: &Limits) -> Option<Body> {
+    fn told(&self, part: &Part, limits: &Limits, semantics: u32) -> Option<Body> {
         match &self.kind {
-            Kind::Script(run) => run.told(part, limits),
+            Kind::Script(run) => run.told(part, limits, semantics),
             Kind::StandIn(address) => Some(Body::from_data(self.set.told(address, part))),
         }
     }
 
-    fn labels(&mut self, limits: &Limits) -> Option<LabelsRecord> {
+    fn labels(&mut self, limits: &Limits, semantics: u32) -> Option<LabelsRecord> {
         match &mut self.kind {
-            Kind::Script(run) => run.labels(limits),
+            Kind::Script(run) => run.labels(limits, semantics),
             Kind::StandIn(_) => None,
         }
     }

@@ -409,7 +409,9 @@ impl Records {
                 let what = format!("{} is {}", record.address, status.as_str());
                 error_body(codes::ENDED, &what)
             }
-            _ => run.told(part, &self.limits.turn).unwrap_or_default(),
+            _ => run
+                .told(part, &self.limits.turn, self.semantics)
+                .unwrap_or_default(),
         };
         let body = match body.bytes().len() > BODY_BYTES_MAX {
             true => error_body(codes::TOO_LARGE, self.wording().value_too_large()),

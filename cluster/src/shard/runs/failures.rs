@@ -97,7 +97,12 @@ impl Workers {
         thrown: &Thrown,
     ) -> bool {
         let limits = &self.outbox.records.limits.turn;
-        program.gives_up(&instance.record.worker, thrown, limits)
+        program.gives_up(
+            &instance.record.worker,
+            thrown,
+            limits,
+            self.outbox.records.semantics,
+        )
     }
 
     /// Returns the backoff after a failure on this input, or `None` if the instance stays failed.

@@ -247,7 +247,12 @@ impl Records {
         message: &Message,
     ) -> Result<String, Failure> {
         if facts.keyed {
-            program.key_of(message.to.name(), &message.body, &self.limits.turn)
+            program.key_of(
+                message.to.name(),
+                &message.body,
+                &self.limits.turn,
+                self.semantics,
+            )
         } else if facts.daemon {
             Ok(DEFAULT_KEY.to_owned())
         } else {

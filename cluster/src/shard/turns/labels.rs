@@ -36,7 +36,9 @@ impl Records {
 
     /// Computes a run's labels. A panic becomes a label error, because it would otherwise stop the shard on every node.
     fn labels_of(&self, run: &mut dyn Run) -> Option<LabelsRecord> {
-        let said = catch_unwind(AssertUnwindSafe(|| run.labels(&self.limits.turn)));
+        let said = catch_unwind(AssertUnwindSafe(|| {
+            run.labels(&self.limits.turn, self.semantics)
+        }));
         said.unwrap_or_else(|_| {
             let what = "a bug in the engine; please report it with the script of this instance";
             Some(LabelsRecord {

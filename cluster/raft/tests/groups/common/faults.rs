@@ -73,8 +73,9 @@ impl Program for FaultyProgram {
         worker: &str,
         body: &Body,
         limits: &vm::limits::Limits,
+        semantics: u32,
     ) -> Result<String, Failure> {
-        self.inner.key_of(worker, body, limits)
+        self.inner.key_of(worker, body, limits, semantics)
     }
 
     fn rest_after_ms(&self, worker: &str, failures: u32) -> Option<u64> {
@@ -142,8 +143,8 @@ impl Run for FaultyRun {
         self.inner.kept_states()
     }
 
-    fn labels(&mut self, limits: &vm::limits::Limits) -> Option<LabelsRecord> {
-        self.inner.labels(limits)
+    fn labels(&mut self, limits: &vm::limits::Limits, semantics: u32) -> Option<LabelsRecord> {
+        self.inner.labels(limits, semantics)
     }
 
     fn as_any(&self) -> &dyn Any {
