@@ -48,7 +48,7 @@ pub use past::{
 pub use problem::Problem;
 pub use programs::{
     Accept, ChangedStates, DeployRequest, DeployResponse, LintView, MigrateRequest, MigratedView,
-    OlderView, ProgramView, ReplacedView, RollbackResponse, ServedPage, ServedView, SourceFile,
+    OlderView, ProgramView, ReplacedView, RollbackResponse, ServedPage, DeployedWorkerView, SourceFile,
     WaitView, WorkerView,
 };
 pub use reactive::{ReactiveEvent, ReactiveView, SourceView};

@@ -91,7 +91,7 @@ pub struct DeployResponse {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct RollbackResponse {
     /// The worker in the restored program.
-    pub served: ServedView,
+    pub served: DeployedWorkerView,
     /// The migration results for running instances, including children that the program does not export.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub migrated: Vec<MigratedView>,
@@ -228,7 +228,7 @@ impl WorkerView {
 
 /// A currently deployed worker.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-pub struct ServedView {
+pub struct DeployedWorkerView {
     /// The worker.
     #[serde(flatten)]
     pub worker: WorkerView,
@@ -242,7 +242,7 @@ pub struct ServedView {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ServedPage {
     /// The workers, ordered by name.
-    pub workers: Vec<ServedView>,
+    pub workers: Vec<DeployedWorkerView>,
 }
 
 /// A compiler warning.

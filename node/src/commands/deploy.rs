@@ -7,7 +7,7 @@ use std::process::ExitCode;
 
 use anyhow::bail;
 use api::{
-    DeployRequest, DeployResponse, OlderView, ProgramView, ServedPage, ServedView, SourceFile,
+    DeployRequest, DeployResponse, OlderView, ProgramView, ServedPage, DeployedWorkerView, SourceFile,
 };
 use server::door::Scripts;
 
@@ -119,7 +119,7 @@ fn remarks(client: &Client, response: &DeployResponse) -> anyhow::Result<Vec<Str
 
 /// Warns of workers that are still deployed from an earlier version of the file, as happens after a rename.
 fn left(made: &ProgramView, served: &ServedPage) -> Option<String> {
-    let is_left = |served: &&ServedView| served.file == made.file && served.program != made.hash;
+    let is_left = |served: &&DeployedWorkerView| served.file == made.file && served.program != made.hash;
     let left = served.workers.iter().filter(is_left);
     let names: Vec<&str> = left.map(|served| served.worker.name.as_str()).collect();
     let first = names.first()?;

@@ -1,7 +1,7 @@
 //! `troupe start`: starts a run, with an optional key, config and first message.
 
 use anyhow::bail;
-use api::{Accepted, ServedView, StartRequest};
+use api::{Accepted, DeployedWorkerView, StartRequest};
 
 use crate::arguments::{StartArguments, Wait};
 use crate::client::{Client, segment};
@@ -42,7 +42,7 @@ pub(super) fn run(arguments: &StartArguments) -> anyhow::Result<()> {
 
 /// Warns that a keyed worker was started with a generated key. Lookup errors are ignored.
 fn note_key(client: &Client, name: &str) {
-    let served = client.get::<ServedView>(&format!("/programs/{}", segment(name)));
+    let served = client.get::<DeployedWorkerView>(&format!("/programs/{}", segment(name)));
     if served.is_ok_and(|served| served.worker.keyed) {
         eprintln!(
             "note: {name} routes messages by `key`, but this instance has a generated key and will not receive \

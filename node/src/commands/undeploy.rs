@@ -1,6 +1,6 @@
 //! `troupe undeploy`: removes a deployed worker. Its running instances continue on their program.
 
-use api::ServedView;
+use api::DeployedWorkerView;
 
 use crate::arguments::{Output, UndeployArguments};
 use crate::client::{Client, segment};
@@ -8,7 +8,7 @@ use crate::output;
 
 pub(super) fn run(arguments: &UndeployArguments) -> anyhow::Result<()> {
     let path = format!("/programs/{}", segment(&arguments.name));
-    let gone: ServedView = Client::new(&arguments.client).delete(&path)?;
+    let gone: DeployedWorkerView = Client::new(&arguments.client).delete(&path)?;
     if arguments.client.output == Output::Json {
         return output::json(&gone);
     }

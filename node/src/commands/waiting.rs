@@ -1,6 +1,6 @@
 //! Implements `--wait` for `send` and `start`, including waits longer than a node allows for one request.
 
-use api::{Accepted, MessageView, ServedView};
+use api::{Accepted, MessageView, DeployedWorkerView};
 
 use crate::arguments::{DeliveryArguments, Wait};
 use crate::client::{Client, segment};
@@ -10,7 +10,7 @@ pub(super) fn warn(client: &Client, name: &str, delivery: &DeliveryArguments) {
     if delivery.wait != Wait::Outcome {
         return;
     }
-    let served = client.get::<ServedView>(&format!("/programs/{}", segment(name)));
+    let served = client.get::<DeployedWorkerView>(&format!("/programs/{}", segment(name)));
     if served.is_ok_and(|served| served.worker.daemon) {
         eprintln!(
             "note: {name} is a daemon, so its run may never end; use `--wait turn` to wait only until the message \

@@ -526,7 +526,7 @@ fn the_interface_describes_itself() {
         ("MessageView", format!("/v1/messages/{message}")),
         ("StoryView", format!("/v1/messages/{message}/trace")),
         ("ServedPage", "/v1/programs".to_owned()),
-        ("ServedView", "/v1/programs/Counter".to_owned()),
+        ("DeployedWorkerView", "/v1/programs/Counter".to_owned()),
         ("SchedulePage", "/v1/schedules".to_owned()),
         ("DeadLetterPage", "/v1/dead-letters".to_owned()),
         ("ClusterView", "/v1/cluster".to_owned()),

@@ -2,7 +2,7 @@
 
 use api::{
     DeployRequest, DeployResponse, LintView, MigrateRequest, OlderView, ProgramView, ReplacedView,
-    RollbackResponse, ServedPage, ServedView, WorkerView,
+    RollbackResponse, ServedPage, DeployedWorkerView, WorkerView,
 };
 use axum::Json;
 use axum::extract::State;
@@ -104,7 +104,7 @@ pub(super) async fn rollback(
     let missing = || DoorError::NotFound(format!("the program has no worker {name}"));
     let worker = program.worker(name.name()).ok_or_else(missing)?;
     Ok(Json(RollbackResponse {
-        served: ServedView {
+        served: DeployedWorkerView {
             worker: worker_view(worker),
             file: program.source().name.clone(),
             program: program.hash().to_string(),
@@ -132,7 +132,7 @@ pub(super) async fn list(
 pub(super) async fn show(
     State(context): State<Context>,
     place: Place,
-) -> Result<Json<ServedView>, DoorError> {
+) -> Result<Json<DeployedWorkerView>, DoorError> {
     let door = context.door()?;
     let name = door.address(place.namespace(), place.get("name"), None)?;
     let id = door.require_worker(&name).await?;
@@ -145,7 +145,7 @@ pub(super) async fn show(
 pub(super) async fn undeploy(
     State(context): State<Context>,
     place: Place,
-) -> Result<Json<ServedView>, DoorError> {
+) -> Result<Json<DeployedWorkerView>, DoorError> {
     let shown = show(State(context.clone()), place.clone()).await?;
     let door = context.door()?;
     let name = door.address(place.namespace(), place.get("name"), None)?;
@@ -157,10 +157,10 @@ async fn served(
     door: &Door,
     name: &Address,
     id: ProgramId,
-) -> Result<Option<ServedView>, DoorError> {
+) -> Result<Option<DeployedWorkerView>, DoorError> {
     let program = door.program(id, name).await?;
     let worker = program.worker(name.name());
-    Ok(worker.map(|found| ServedView {
+    Ok(worker.map(|found| DeployedWorkerView {
         worker: worker_view(found),
         file: program.source().name.clone(),
         program: id.to_string(),
